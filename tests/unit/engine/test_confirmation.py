@@ -1,4 +1,9 @@
-"""The checks that every change of a cluster gets, and that no task can leave out."""
+"""The checks that every change of a cluster gets, and that no task can leave out.
+
+`confirm_and_execute` checks a plan, asks for consent, and then calls the task's function with a session that can
+execute. The *canary* writes test keys while members are disturbed. A stage's *gate* is its safety check. Some tests
+search the source, to show that no task has a way around all this.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +40,7 @@ class NoTerminal:
 
 @pytest.fixture
 def run(make_deployment, monkeypatch):
-    """Carry a plan out on a simulated cluster, and return what happened, in order."""
+    """Return a function that carries a plan out with these flags, and returns what happened, in order."""
     deployment = make_deployment()
 
     def run(plan, **flags):
@@ -48,8 +53,9 @@ def run(make_deployment, monkeypatch):
             events.append("canary stopped")
 
         def change(session):
+            """Stand in for a task that signs certificates, and then makes two changes."""
             events.append("signed")
-            for _ in range(2):  # two changes, each of which calls `begin`
+            for _ in range(2):  # only the first `begin` may start the canary
                 session.begin()
                 events.append("changed")
 
@@ -81,7 +87,7 @@ def test_a_dry_run_only_checks(run):
 
 @pytest.mark.parametrize("dry_run", [False, True])
 def test_a_plan_whose_gate_stays_closed_is_refused_before_its_first_step(run, dry_run):
-    """Otherwise the run would end half-way."""
+    """Otherwise the run would end half-way. `lasting_refusals` are reasons that will not end by themselves."""
     last = Stage("Restart n1", (), gate=Permit((), lasting_refusals=(Coded("too-few-voters", "n3 is down"),)))
     with pytest.raises(Refused, match="Restart n1: n3 is down; nothing was changed") as refused:
         run(replace(PLAN, stages=(*PLAN.stages, last)), yes=True, dry_run=dry_run)
@@ -106,11 +112,13 @@ def files_with(pattern):
 def test_only_the_code_that_asks_the_operator_makes_a_session_that_executes():
     """So a new task cannot skip the checks: mypy rejects `execute` on any other session."""
     assert not hasattr(Session, "execute")
+    # The first pattern matches a call of the class, but not its definition.
     assert files_with(r"(?<!class )ConfirmedSession\(") == {"engine/session/session.py"}
     assert files_with(r"\.with_confirmed_plan\(") == {"engine/confirmation.py", "engine/change.py"}
 
 
 def test_only_known_places_run_a_step_without_a_plan():
+    # The executor passes each step a callback for its progress. Code that runs a step itself passes `ignore_progress`.
     assert files_with(r"\.run\([^\n]*\bignore_progress\)") == {
         "engine/rollout/pending_change.py",
         "engine/rollout/trials/new_settings.py",

@@ -1,4 +1,7 @@
-"""The timeout for a member's answer on a reused connection."""
+"""The timeout for a member's answer on a reused connection.
+
+The `Gateway` derives it from how fast the member has been. The test replaces the clock and the network.
+"""
 
 from __future__ import annotations
 
@@ -11,12 +14,12 @@ from etcdctl_remote.etcd_api import gateway
 
 
 @pytest.mark.parametrize(
-    # `expected` has the timeouts that are set on the tunnel. The first is 4 × 0.7 s.
+    # `expected` has the timeouts that are set on the tunnel: 4 × 0.7 s after the handshake, and then any lower one.
     ("answer_seconds", "expected"),
     [
         (0.01, [2.8, 0.25]),  # the minimum
         (0.3, [2.8, 2.4]),  # 4 × 2 × 0.3 s
-        (0.5, [2.8]),  # twice the answer's time is more than the handshake's
+        (0.5, [2.8]),  # 2 × 0.5 s is more than 0.7 s, so the timeout stays
     ],
 )
 def test_one_slow_handshake_does_not_inflate_the_timeout(
@@ -31,9 +34,11 @@ def test_one_slow_handshake_does_not_inflate_the_timeout(
     timeouts: list[float] = []
 
     def takes(seconds: float, answer: Any = None) -> Any:
+        """Advance the fake clock, and return `answer`."""
         clock[0] += seconds
         return answer
 
+    # The handshake takes 0.7 s, and each answer `answer_seconds`.
     answer = SimpleNamespace(status=200, read=lambda most: b"{}")
     stream = SimpleNamespace(handshake=lambda: takes(0.7), send=lambda data: None, begin=lambda: None)
     monkeypatch.setattr(gateway, "time", SimpleNamespace(monotonic=lambda: clock[0]))

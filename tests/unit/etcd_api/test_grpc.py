@@ -1,4 +1,7 @@
-"""gRPC with a member that stops or is slow, simulated with HTTP/2 frames and a fake clock."""
+"""gRPC with a member that stops or is slow, simulated with HTTP/2 frames and a fake clock.
+
+A member has 10 s to answer. A whole call may take 15 s, and one more second for every 8000 bytes that it transfers.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from etcdctl_remote.observed.data.keys import to_base64
 
 RANGE = "/v3/kv/range"
 PING = frame.PingFrame().serialize()
-# What a member sends when it begins to stop.
+# What a member sends when it begins to stop: a GOAWAY that still allows all open streams, and a ping.
 STOPPING = frame.GoAwayFrame(last_stream_id=2**31 - 1).serialize() + PING
 
 
@@ -63,6 +66,8 @@ def answer(value):
     """Return the frames of an answer to a range request: one key (field 2) with this value (field 5)."""
     encode = hpack.Encoder().encode
     body = protobuf.message({2: protobuf.message({5: value})})
+    # All frames are on stream 1, and have at most 16384 bytes. gRPC puts a flag (0: not compressed) and the length before
+    # the message.
     frames = [
         frame.HeadersFrame(1, encode({":status": "200"}), flags=["END_HEADERS"]),
         *(
@@ -75,9 +80,11 @@ def answer(value):
 
 
 def value_from(etcd, key=b"a"):
+    """Ask for a key, and return its value in base64."""
     return etcd.ask(RANGE, {"key": to_base64(key)})["kvs"][0]["value"]
 
 
+# `size` is the length of the pieces in which the bytes arrive.
 @pytest.mark.parametrize("size", [1, 20, 1000])
 def test_an_answer_before_a_goaway_counts_and_the_next_request_learns_of_the_stop(member, size):
     etcd = member(split_bytes(answer(b"x") + STOPPING, size))
@@ -97,16 +104,21 @@ def test_a_large_answer_may_take_minutes(member):
 
 
 def test_a_member_may_be_silent_only_while_a_large_request_travels(member):
-    # The member has 10 s, and a call gets one more second for every 8000 bytes that it transfers.
+    # The key of 60,000 bytes adds 7.5 s to the member's 10 s, so an answer after 16 s is in time.
     assert value_from(member([answer(b"x")], seconds=16), key=bytes(60_000)) == to_base64(b"x")
     with pytest.raises(TimeoutError):
         value_from(member([answer(b"x")], seconds=16))
 
 
 @pytest.mark.parametrize(
-    "pieces", [split_bytes(answer(bytes(100_000)), size=1000), [PING] * 20], ids=["data", "pings"]
+    "pieces",
+    [
+        pytest.param(split_bytes(answer(bytes(100_000)), size=1000), id="data"),
+        pytest.param([PING] * 20, id="pings"),
+    ],
 )
 def test_a_trickle_times_out(member, pieces):
+    """Something arrives every second, but too little to earn more time."""
     with pytest.raises(TimeoutError, match="not finished after 15 s"):
         value_from(member(pieces, seconds=1))
 

@@ -1,4 +1,8 @@
-"""A member's gRPC response is untrusted: any bytes decode to an answer or raise ValueError."""
+"""A member's gRPC response is untrusted: any bytes decode to an answer or raise ValueError.
+
+`protobuf` reads and writes fields by their numbers. `METHODS` has the fields of the `request` and the `answer` of each
+call, by which `encode` and `decode` translate between names and numbers.
+"""
 
 from __future__ import annotations
 
@@ -25,4 +29,8 @@ def test_any_bytes_give_only_known_fields_or_a_value_error(method, data):
 
 def test_a_request_has_the_bytes_that_protobuf_specifies():
     body = {"name": "a", "password": Secret(b"bc"), "options": {"no_password": True}}
-    assert encode(METHODS["/v3/auth/user/add"].request, body) == b"\x0a\x01a\x12\x02bc\x1a\x02\x08\x01"
+    # Each field is a tag, a length, and the content.
+    name = b"\x0a\x01a"
+    password = b"\x12\x02bc"
+    options = b"\x1a\x02\x08\x01"  # a nested message whose field 1 is true
+    assert encode(METHODS["/v3/auth/user/add"].request, body) == name + password + options

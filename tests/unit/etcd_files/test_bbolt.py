@@ -1,4 +1,9 @@
-"""Files that would keep a naive reader busy for ever. `tests/contract/test_keys.py` has real ones."""
+"""Malformed databases are refused, even those that would keep a naive reader busy for ever.
+
+etcd's database is a bbolt file: a tree of pages, each with a header and entries. A branch entry points to a child page,
+and a leaf entry to a key and its value. `database()` is a valid empty file, whose last page is its root.
+`tests/contract/test_keys.py` reads real files.
+"""
 
 from __future__ import annotations
 
@@ -22,15 +27,17 @@ def with_root(page):
 
 
 def page_header(kind, entries, overflow=0):
-    """Return the header of the root page."""
+    """Return the header of the root page. `overflow` is the number of further pages that belong to it."""
     return struct.pack("<QHHI", ROOT_PAGE, kind, entries, overflow)
 
 
 def branch_entry(child_page):
+    """Return an entry with an empty key: the key's offset and size, and the child's page number."""
     return struct.pack("<IIQ", 0, 0, child_page)
 
 
 def leaf_entry(flags, offset, key_size, value_size):
+    """Return an entry whose key lies `offset` bytes after its start. The flag 1 marks a bucket."""
     return struct.pack("<IIII", flags, offset, key_size, value_size)
 
 

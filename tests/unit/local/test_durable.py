@@ -1,4 +1,7 @@
-"""Syncing on this computer. Linux has no F_FULLFSYNC, so these tests simulate how macOS answers it."""
+"""Syncing on this computer. Linux has no F_FULLFSYNC, so these tests simulate how macOS answers it.
+
+On macOS, `fsync` does not flush the disk's own cache, and the `fcntl` command F_FULLFSYNC does.
+"""
 
 from __future__ import annotations
 
@@ -17,8 +20,11 @@ DESCRIPTOR = 7
 
 @pytest.mark.parametrize(
     ("error_number", "calls"),
-    [(0, ["full"]), (errno.ENOTSUP, ["full", "fsync"]), (errno.EIO, ["full"])],
-    ids=["a disk", "a network share", "a failing disk"],
+    [
+        pytest.param(0, ["full"], id="a disk"),
+        pytest.param(errno.ENOTSUP, ["full", "fsync"], id="a network share"),
+        pytest.param(errno.EIO, ["full"], id="a failing disk"),
+    ],
 )
 def test_sync_uses_f_fullfsync_on_macos_and_falls_back_to_fsync(error_number, calls, monkeypatch):
     """A file system without the call gets `fsync`; that fallback must not hide an error of the disk."""
@@ -33,12 +39,15 @@ def test_sync_uses_f_fullfsync_on_macos_and_falls_back_to_fsync(error_number, ca
     monkeypatch.setattr(fcntl, "F_FULLFSYNC", F_FULLFSYNC, raising=False)
     monkeypatch.setattr(fcntl, "fcntl", fake_fcntl)
     monkeypatch.setattr(os, "fsync", lambda descriptor: actual_calls.append("fsync"))
-    with pytest.raises(OSError, match="Input/output") if error_number == errno.EIO else nullcontext():
+    expectation = pytest.raises(OSError, match="Input/output") if error_number == errno.EIO else nullcontext()
+    with expectation:
         durable.sync(DESCRIPTOR)
     assert actual_calls == calls
 
 
 def test_a_folder_that_cannot_be_synced_fails_only_a_lasting_write(tmp_path, monkeypatch):
+    """A *lasting* write, the default, also syncs the file's folder, so that the rename survives a power cut."""
+
     def denied(folder):
         raise PermissionError
 

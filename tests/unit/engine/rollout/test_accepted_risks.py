@@ -1,4 +1,8 @@
-"""No run takes a risk that needs `--confirm` unless its operator has seen that risk."""
+"""No run takes a risk that needs `--confirm` unless its operator has seen that risk.
+
+A stage's gate *allows* certain risks, such as a restart that leaves no spare member. A plan that is made later in a
+run, such as the rollback of a failed upgrade, may allow only those that the operator confirmed at the start.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,8 @@ from etcdctl_remote.plan.steps.node import RestartEtcd
 from tests.simulation.deployment import Deployment, SimulatedSession
 from tests.simulation.releases import release_deployment
 
-# A restart that allows two risks. THIN needs `--confirm`; SPARE comes with any restart among three members.
+# A restart that allows two risks. THIN (no spare member is left) needs `--confirm`. SPARE (the spare member is in use)
+# comes with any restart among three members, and needs only a yes.
 RISKY_RESTART = Stage(
     "Restart n1",
     (RestartEtcd("n1"),),
@@ -41,6 +46,7 @@ def test_rollback_takes_only_the_confirmed_risks(
 ) -> None:
     two_members.world.stop("n1")
     executed: list[Plan] = []
+    # `put_back` rolls n1 back after a failed start. Make it plan the risky restart, and record what it would execute.
     monkeypatch.setattr(put_back, "plan", lambda *args: Plan("put n1 back", (RISKY_RESTART,)))
     monkeypatch.setattr(put_back, "_was_started", lambda *args: True)
     monkeypatch.setattr(SimulatedSession, "execute", lambda self, plan: executed.append(plan))
@@ -48,11 +54,10 @@ def test_rollback_takes_only_the_confirmed_risks(
         two_members.cluster, two_members.stored_certificates, accepted_risks=(Risk.SPARE,)
     )
     version = Version(3, 6, 14)
-    change = put_back.Fallback(
-        version, version, release_change.spec(version, two_members.world.observe(), "n1")
-    )
+    old_files = release_change.spec(version, two_members.world.observe(), "n1")
+    fallback = put_back.Fallback(new=version, old=version, spec=old_files)
 
     with pytest.raises(Failed, match="was rolled back to"):
-        put_back.put_back(two_members.session(), release_change, change, Failed("it is gone"))
+        put_back.put_back(two_members.session(), release_change, fallback, Failed("it is gone"))
 
     assert [risks(plan) for plan in executed] == [(Risk.SPARE,)]

@@ -1,4 +1,12 @@
-"""Deploy and start where etcd's own auth denies us the status of members."""
+"""Deploy and start where etcd's own auth denies us the status of members.
+
+A *world* simulates the hosts: `observe()` returns their state, and `run` executes a plan on them. An empty plan is
+false. A stage's *gate* is checked before its steps, and its `until` is awaited after them. Both return a reason to hold
+on, or None to go ahead.
+In a host's state, `endpoint` is the member's answer to `endpoint status`. `listed_by` has the cluster ID and the member
+ID from its answer to `member list`. The *marker* is the file on a host which says that its member has run, and with
+which IDs.
+"""
 
 from __future__ import annotations
 
@@ -53,7 +61,7 @@ def test_member_ids_come_from_the_member_list_when_status_is_denied(tmp_path: Pa
     (step,) = plan(desired, replace(state, hosts=hosts)).steps
 
     assert step.host == "n2"
-    assert "beef" in step.diff
+    assert "beef" in step.diff  # the step writes the new ID into n2's file
 
 
 @pytest.mark.parametrize("nodes", [ALL, ("n2",)])
@@ -68,7 +76,7 @@ def test_restart_is_refused_when_auth_denies_the_status(tmp_path: Path, nodes: t
     assert problem.hosts == {node: f"{DENIAL}{node} (user name not found)" for node in nodes}
     assert f"user add etcdctl-{nodes[0]} --no-password" in problem.hint
     assert f"user grant-role etcdctl-{nodes[0]} root" in problem.hint
-    assert plan(desired, world.observe())
+    assert plan(desired, world.observe())  # with the status, the same change is planned
 
 
 def test_auth_enabled_during_a_deploy_closes_the_gates(tmp_path: Path) -> None:
@@ -79,6 +87,7 @@ def test_auth_enabled_during_a_deploy_closes_the_gates(tmp_path: Path) -> None:
 
 
 def test_a_start_is_done_when_reads_go_through(tmp_path: Path) -> None:
+    """`start` does not wait for the status, which it may never get."""
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
     world.stop_all()

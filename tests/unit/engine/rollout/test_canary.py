@@ -1,4 +1,9 @@
-"""The canary, which writes test keys during a plan, against fake members: which ones it uses, and what it reports."""
+"""The canary, which writes test keys during a plan, against fake members: which ones it uses, and what it reports.
+
+Its keys belong to one lease, which it revokes at the end. Its `report` counts acknowledged writes that were `lost`, and
+`stale` reads that missed one. `stops` has each member's longest downtime, and `why` the reason if the writes could not
+be checked. The canary runs in threads, so the tests wait for its progress.
+"""
 
 from __future__ import annotations
 
@@ -32,14 +37,14 @@ HARMLESS_PLAN = Plan("load", (Stage("Load", (LoadUnit("n1"),)),))
 
 @dataclass
 class Store:
-    """What all members share."""
+    """The data that all fake members share, the faults that a test sets, and a record of the canary's requests."""
 
     keys: dict[str, str] = field(default_factory=dict)
     unavailable: dict[str, Exception] = field(default_factory=dict)
     """The exception that a request to each unavailable member raises."""
     missed: set[str] = field(default_factory=set)
     """The members that were unavailable when their status was requested."""
-    dialled: list[str] = field(default_factory=list)
+    dialled: list[str] = field(default_factory=list)  # the member of each attempt to connect
     asked: list[tuple[str, str]] = field(default_factory=list)  # the member and the path of each request
     stalled: set[str] = field(default_factory=set)
     """The members that accept requests, but apply them only in `resume_stalled`."""
@@ -83,18 +88,24 @@ class FakeConnection:
             self.store.asked.append((self.name, path))
             return self._answer(path.rpartition("/")[2], body)
 
+    def _keys_in_range(self, body: Mapping[str, Any]) -> list[str]:
+        """List the stored keys that a request names: its `key`, and all from there to before its `range_end`."""
+        start = str(body.get("key", ""))
+
+        def is_named(key: str) -> bool:
+            if key == start:
+                return True
+            if "range_end" not in body:
+                return False
+            return from_base64(start) <= from_base64(key) < from_base64(body["range_end"])
+
+        return [key for key in sorted(self.store.keys, key=from_base64) if is_named(key)]
+
     def _answer(self, verb: str, body: Mapping[str, Any]) -> dict[str, Any]:
+        """Answer as etcd's JSON gateway does. `verb` is the last part of the path, such as `put` in /v3/kv/put."""
         keys = self.store.keys
         start = str(body.get("key", ""))
-        keys_in_range = [
-            key
-            for key in sorted(keys, key=from_base64)
-            if key == start
-            or (
-                "range_end" in body
-                and from_base64(start) <= from_base64(key) < from_base64(body["range_end"])
-            )
-        ]
+        keys_in_range = self._keys_in_range(body)
         match verb:
             case "put" if body["lease"] not in self.store.leases:
                 raise ConnectionError('HTTP 404: {"error":"etcdserver: requested lease not found"}')
@@ -135,7 +146,7 @@ def store(monkeypatch: pytest.MonkeyPatch) -> Store:
 
 @pytest.fixture
 def session(tmp_path: Path) -> Callable[..., Session]:
-    """A session with three hosts, whose events go to a list."""
+    """Return a function that makes a session with three hosts, whose events go to a list."""
 
     def make(events: list[Event], *, canary: bool = True, settings: str = "") -> Session:
         hosts: dict[str, Any] = {f"n{number}": NamedHost(f"n{number}") for number in (1, 2, 3)}
@@ -163,6 +174,7 @@ def test_canary_writes_during_a_plan_and_cleans_up_afterwards(
     events: list[Event] = []
     with with_canary(session(events), RESTART_PLAN) as canary:
         wait_for_writes(canary)
+    # `Watched` is the event that shows the report.
     assert events == [Watched(canary.report)]  # type: ignore[arg-type]
     assert canary.report
     assert (canary.report.lost, canary.report.why) == (0, "")
@@ -177,7 +189,7 @@ def test_canary_writes_during_a_plan_and_cleans_up_afterwards(
     [
         partial(with_canary, plan=HARMLESS_PLAN),
         partial(with_canary, plan=Plan("nothing")),
-        partial(with_canary, plan=RESTART_PLAN, on=False),
+        partial(with_canary, plan=RESTART_PLAN, on=False),  # as tasks call it without a quorum
     ],
 )
 def test_no_canary_without_disruptive_steps_or_without_a_quorum(
@@ -209,7 +221,8 @@ def test_canary_fails_over_to_the_next_member(
             wait_for_writes(canary)
             store.unavailable[name] = trouble
             wait_for_writes(canary)
-            until(lambda: name in store.missed)  # noqa: B023 (asked at once)
+            # Wait until the canary's watcher has noticed the outage too.
+            until(lambda: name in store.missed)  # noqa: B023 (called within this iteration)
 
             # Bring the member back, and go on until the canary has connected to all three.
             del store.unavailable[name]
@@ -227,6 +240,7 @@ def test_lost_ssh_connection_is_not_reopened(store: Store, session: Callable[...
         store.unavailable["n1"] = ConnectionLost("n1: lost the SSH connection")
         wait_for_writes(canary)
         tries = store.dialled.count("n1")
+        # Wait until the canary has given up measuring n1.
         until(lambda: not canary._tally.knows("n1"))
         wait_for_writes(canary, count=20)
         assert store.dialled.count("n1") - tries <= 1
@@ -297,7 +311,7 @@ def test_sshd_that_forbids_forwarding_is_tried_once_and_reported(
     message = "to 10.0.0.1 port 2379: sshd forbids forwarding"
     store.unavailable = dict.fromkeys(("n1", "n2", "n3"), PermissionError(1, message))
     with with_canary(session(events=[]), RESTART_PLAN) as canary:
-        until(lambda: len(store.dialled) == 3 and canary.trouble)
+        until(lambda: len(store.dialled) == 3 and canary.trouble)  # `trouble` is why it cannot write
     assert canary.report
     assert canary.report.why == "n1: to 10.0.0.1 port 2379: sshd forbids forwarding"
     assert sorted(store.dialled) == ["n1", "n2", "n3"]
@@ -330,6 +344,7 @@ def test_an_interrupted_run_waits_for_nothing(store: Store, session: Callable[..
             wait_for_writes(canary)
             store.unavailable = dict.fromkeys(("n1", "n2", "n3"), OSError("Socket is closed"))
             interrupted.fleet.stopping.set()
+            # Record any wait for the writer's thread, instead of waiting.
             canary._writer.join = waited.append  # type: ignore[assignment]
             raise KeyboardInterrupt
 
@@ -386,6 +401,7 @@ def test_canary_connects_through_the_hosts_loopback_address_and_never_by_a_relay
     """A plan may change the member's address, and the inventory gets the new one last."""
     dialled: list[tuple[str, int]] = []
 
+    # A host whose sshd forbids forwarding. The error must reach the caller, without an attempt by another route.
     class Unforwarding(NamedHost):
         def dial(self, address: str, port: int, timeout: float) -> None:
             dialled.append((address, port))

@@ -1,4 +1,8 @@
-"""A drop-in is blamed for a missing digest only if the process's environment could be read."""
+"""A drop-in is blamed for a missing digest only if the process's environment could be read.
+
+Our unit puts a *digest* of its configuration into etcd's environment. If a running etcd lacks it, one of the operator's
+systemd drop-ins has probably cleared `Environment=`. `digest_cleared` names such hosts.
+"""
 
 from __future__ import annotations
 

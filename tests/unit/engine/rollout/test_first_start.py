@@ -1,4 +1,12 @@
-"""Interrupted first starts: what a deploy plans for them, and what it waits for."""
+"""Interrupted first starts: what a deploy plans for them, and what it waits for.
+
+A *world* simulates the hosts: `observe()` returns their state, and `run` executes a plan on them. An empty plan is
+false. A stage's *gate* is checked before its steps, and its `until` is awaited after them. Both return a reason to hold
+on, or None to go ahead.
+`Data.MEMBER` is a data directory whose log has records. `Data.NO_LOG` has etcd's files but no record, as an unfinished
+first start leaves it. To *reset* such a member is to stop it, move those files aside, and start it anew.
+`first_stage_done` gives a world in which etcd is installed and has never started.
+"""
 
 from __future__ import annotations
 
@@ -37,14 +45,15 @@ def hosts_with_step(deploy_plan: Plan, kind: type) -> list[str]:
 
 
 @pytest.mark.parametrize(
+    # n1's data and unit (None: stopped), then the hosts that the plan stops, and those whose files it moves aside.
     ("data", "unit", "stopped", "aside"),
     [
-        (Data.EMPTY, None, [], []),
-        (Data.NO_LOG, None, [], ["n1"]),
-        (Data.EMPTY, LOOPING, ["n1"], ["n1"]),
-        (Data.NO_LOG, LOOPING, ["n1"], ["n1"]),
-        (Data.NO_LOG, replace(LOOPING, pid=7), ["n1"], ["n1"]),
-        (Data.MEMBER, LOOPING, [], []),
+        pytest.param(Data.EMPTY, None, [], [], id="never started"),
+        pytest.param(Data.NO_LOG, None, [], ["n1"], id="stopped with remains"),
+        pytest.param(Data.EMPTY, LOOPING, ["n1"], ["n1"], id="looping without files"),
+        pytest.param(Data.NO_LOG, LOOPING, ["n1"], ["n1"], id="looping with remains"),
+        pytest.param(Data.NO_LOG, replace(LOOPING, pid=7), ["n1"], ["n1"], id="looping, during an attempt"),
+        pytest.param(Data.MEMBER, LOOPING, [], [], id="looping with real data"),
     ],
 )
 def test_data_without_wal_records_or_marker_is_moved_aside(
@@ -73,7 +82,7 @@ def stage(deploy_plan: Plan, title: str) -> Stage:
 
 
 def test_crash_looping_founding_member_is_reset_beside_a_quorum(tmp_path: Path) -> None:
-    """Otherwise every deploy would be refused with the promise that the next run moves the data aside."""
+    """Without the reset, each deploy would refuse, and tell the operator that the next deploy moves the data aside."""
     desired = desired_cluster(tmp_path)
     world = world_with_stuck_member(desired, "n1")
     state = world.observe()
@@ -139,15 +148,15 @@ def test_no_member_is_stopped_once_a_leader_is_elected(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("before", "unit", "after", "accepted"),
     [
-        (Data.NO_LOG, None, Data.EMPTY, True),
-        (Data.NO_LOG, None, Data.NO_LOG, False),
-        (Data.NO_LOG, None, Data.MEMBER, False),
-        (Data.NO_LOG, LOOPING, Data.MEMBER, True),
-        (Data.EMPTY, LOOPING, Data.MEMBER, True),
-        (Data.EMPTY, LOOPING, Data.NO_LOG, False),
-        (Data.EMPTY, None, Data.NO_LOG, False),
-        (Data.EMPTY, LOOPING, Data.OTHER, False),
-        (Data.MEMBER, None, Data.EMPTY, False),
+        pytest.param(Data.NO_LOG, None, Data.EMPTY, True, id="the remains were moved aside"),
+        pytest.param(Data.NO_LOG, None, Data.NO_LOG, False, id="the remains are still there"),
+        pytest.param(Data.NO_LOG, None, Data.MEMBER, False, id="a log appeared on a stopped member"),
+        pytest.param(Data.NO_LOG, LOOPING, Data.MEMBER, True, id="a retry succeeded after remains"),
+        pytest.param(Data.EMPTY, LOOPING, Data.MEMBER, True, id="a retry succeeded from nothing"),
+        pytest.param(Data.EMPTY, LOOPING, Data.NO_LOG, False, id="a retry left new remains"),
+        pytest.param(Data.EMPTY, None, Data.NO_LOG, False, id="remains appeared on a stopped member"),
+        pytest.param(Data.EMPTY, LOOPING, Data.OTHER, False, id="foreign files appeared"),
+        pytest.param(Data.MEMBER, None, Data.EMPTY, False, id="the data vanished"),
     ],
 )
 def test_start_gate_accepts_only_expected_data_directory_changes(

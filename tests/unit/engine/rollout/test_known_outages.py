@@ -15,6 +15,9 @@ the harm of the real incident. So these tests would fail if the code bypassed th
 | 8 | k3s#12908 | the gate: no listed member's host is cleared; also the leader's handover | a voter without data |
 | 9 | rancher#11093 | the same gate: the member is removed before its host is cleared | no leader, voters without data |
 | 10 | kubespray#6084 | the wait after a removal, until a majority no longer lists the member | a voter without data |
+
+The *gate* is the safety check before a step that disturbs a member, and a *permit* is a gate for one act on one member.
+A *world* simulates the cluster: `roster` is its member list, and `enlist` adds a member to that list.
 """
 
 from __future__ import annotations
@@ -79,7 +82,7 @@ class Story:
 
 
 def stages_without_waits(plan: Plan) -> list[Stage]:
-    """Return a plan's stages without their waits."""
+    """Return a plan's stages without their waits, as the other tools ran them. Only the gates are then left."""
     return [replace(stage, until=None) for stage in plan.stages]
 
 
@@ -167,7 +170,7 @@ def a_learner_that_is_gone(tmp_path: Path) -> Story:
     desired, world = cluster_with_learner(tmp_path)
     plan = promote.plan(desired.cluster, world.observe(), "n2")
     step_hosts = {step.host for step in plan.steps}
-    assert step_hosts == {"n1"}, "the learner itself cannot tell"
+    assert step_hosts == {"n1"}, "the request goes through n1, so it would succeed although n2 is down"
     world.stop("n2")
     return Story(world, stages_without_waits(plan), refusal="n2 does not respond: start it first")
 
@@ -180,6 +183,7 @@ def removal_lost_in_the_election(tmp_path: Path) -> Story:
     world.loses_leaders_removal = True
     plan = plan_removal(desired, world.observe(), "n1")
     (remove,) = (stage for stage in plan.stages if isinstance(stage.steps[0], RemoveMember))
+    # Skip the stages before the removal, among them the handover of the leadership.
     after = plan.stages[plan.stages.index(remove) :]
     return Story(
         world,
@@ -194,6 +198,7 @@ def hosts_wiped_before_removal(tmp_path: Path) -> Story:
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
     state = world.observe()
+    # Only the stages that run on the leaving host itself. The removal, which runs on another host, is left out.
     stages = [
         stage
         for name in ("n3", "n2")
@@ -208,15 +213,12 @@ def removal_misses_the_member(tmp_path: Path) -> Story:
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
     plan = plan_removal(desired, world.observe(), "n3")
-    stages = [
-        replace(
-            stage,
-            steps=tuple(
-                with_unknown_member(step) if isinstance(step, RemoveMember) else step for step in stage.steps
-            ),
-        )
-        for stage in plan.stages
-    ]
+    stages = []
+    for stage in plan.stages:
+        steps = [
+            with_unknown_member(step) if isinstance(step, RemoveMember) else step for step in stage.steps
+        ]
+        stages.append(replace(stage, steps=tuple(steps)))
     return Story(world, stages, refusal=r"n3 \(\w+\) is still in the member list", harm=voters_without_data)
 
 
@@ -263,6 +265,7 @@ EVERY_STORY = pytest.mark.parametrize(
 
 def disable_gates(monkeypatch: pytest.MonkeyPatch) -> None:
     """Disable all gates and all waits."""
+    # In turn: the check that every disturbing step has a gate, the gates themselves, and the waits.
     for module in (execute, permits):
         monkeypatch.setattr(module, "refuse_unpermitted", lambda plan: None)
     monkeypatch.setattr(execute.Executor, "_check", lambda self, stage, last=None: None)
@@ -309,6 +312,7 @@ def test_restart_step_without_a_matching_gate_is_refused(tmp_path: Path) -> None
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
     before = {name: machine.starts for name, machine in world.machines.items()}
+    # No gate, an open gate that is no permit, a permit for another member, and one for another act.
     for gate in (None, lambda state: None, permit(Intent(Act.RESTART, "n2")), permit(Intent(Act.STOP, "n1"))):
         with pytest.raises(Refused, match="the plan has no safety check for 'restart n1'"):
             run(Plan("by the way", (Stage("Restart", (RestartEtcd("n1"),), gate=gate),)), world)
@@ -343,7 +347,7 @@ def test_leader_hands_over_before_being_removed(tmp_path: Path) -> None:
     world.loses_leaders_removal = True
     plan = plan_removal(desired, world.observe(), "n1")
     run(plan, world)
-    assert world.removed_leading == []
+    assert world.removed_leading == []  # no member was removed while it was the leader
     assert len(world.roster) == 2
     # Row 8's story is this plan without its first two stages.
     assert removal_lost_in_the_election(tmp_path).stages[0].title == plan.stages[2].title

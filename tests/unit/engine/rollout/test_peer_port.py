@@ -1,4 +1,9 @@
-"""Change the peer port of a running cluster, one member at a time. Each new URL is listed before its member restarts."""
+"""Change the peer port of a running cluster, one member at a time. Each new URL is listed before its member restarts.
+
+A *world* simulates the hosts: `observe()` returns their state, and `run` executes a plan on them. An empty plan is
+false. Its `roster` is the member list, and `fewest_serving` the fewest members that served at any time.
+The step `MoveMember` updates the peer URL of its `target` in the member list, with etcdctl on its `host`.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +27,7 @@ def cluster_with_new_ports(tmp_path: Path, size: int, **ports: int) -> tuple[Des
     """Return the desired state with other ports, and a cluster that serves on the old ones."""
     desired = desired_cluster(tmp_path, size)
     world = membership_world(desired)
-    world.fewest_serving = None
+    world.fewest_serving = None  # count only from here on
     cluster = replace(desired.cluster, ports=replace(desired.cluster.ports, **ports))
     return replace(desired, cluster=cluster), world
 
@@ -51,6 +56,7 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
         world.write("between")
         run(plan(desired, world.observe()), world)
         assert not plan(desired, world.observe()), f"not converged after a kill at step {kill_step}"
+        # No acknowledged write is lost.
         assert all(machine.log == world.acknowledged for machine in world.machines.values())
 
 
@@ -66,7 +72,7 @@ def test_stopped_member_gets_its_new_peer_url_before_starting(tmp_path: Path) ->
 
 
 def test_rerun_converges_if_a_member_reboots_during_the_port_change(tmp_path: Path) -> None:
-    """The run is killed before each step in turn.
+    """The run is killed after each of its first four steps in turn.
 
     Then the first member's host boots, perhaps with the new port in its unit.
     """
@@ -89,8 +95,9 @@ def test_last_peer_url_update_goes_through_a_member_on_the_new_port(tmp_path: Pa
     desired, world = cluster_with_new_ports(tmp_path, size=3, peer=12380, client=12379)
     deploy_plan = plan(desired, world.observe())
     moves = [step for step in deploy_plan.steps if isinstance(step, MoveMember)]
+    first, last = moves[0].target, moves[2].target
     # The last member sends the first two updates. Its own goes through the first member, which has the new ports.
-    assert [step.host for step in moves] == [moves[2].target, moves[2].target, moves[0].target]
+    assert [step.host for step in moves] == [last, last, first]
     assert [":12379" in " ".join(step.etcdctl) for step in moves] == [False, False, True]
 
 

@@ -1,4 +1,10 @@
-"""An interrupted removal or replacement is recorded on a host, so the advice to finish it appears on any laptop."""
+"""An interrupted removal or replacement is recorded on a host, so the advice to finish it appears on any laptop.
+
+That record is the *note*, a file that the task writes before it changes the member list, and deletes at its end. A
+*world* simulates the hosts, and raises `Crash` after `steps_until_kill` steps.
+`with_ending` runs a task and then deletes its note. `plan_replacement` plans only the steps, so the note stays; with
+`by=""` the new member gets the same host.
+"""
 
 from __future__ import annotations
 
@@ -61,6 +67,7 @@ def open_session(desired: DesiredState, world: MembershipWorld) -> SimulatedSess
 
 
 def remove(desired: DesiredState, world: MembershipWorld, name: str) -> Plan:
+    """Run the whole task `remove-node`, and return its plan, which is false if there was nothing to do."""
     return with_ending(
         remove_node, open_session(desired, world), unattended_consent(shown=[], confirm="demo"), name
     )
@@ -78,6 +85,7 @@ def half_removed_world(desired: DesiredState) -> MembershipWorld:
 
 
 def pending_commands(world: MembershipWorld) -> list[str]:
+    """List the commands that the notes on all hosts ask to run again."""
     return [change.command for change in pending_change.read(world.observe())]
 
 
@@ -115,6 +123,7 @@ def test_the_note_goes_when_the_removal_is_done(desired: DesiredState) -> None:
     again = remove(desired, world, "n3")
     assert not again
     assert "n3 was already removed" in again.notes[0]
+    # Replace n3 with n2.
     assert not replace_node(open_session(desired, world), unattended_consent(shown=[]), "n3", "n2")
 
     # A name that never existed is still a mistake.
@@ -139,6 +148,7 @@ def test_replacing_an_already_removed_node_is_refused(desired: DesiredState) -> 
 def test_replacing_a_removed_node_keeps_another_replacements_note(desired: DesiredState) -> None:
     """Without its note, the next run would replace the new member once more."""
     world = membership_world(desired)
+    # Replace n2 and save its note. The note is put back after n3's removal, as if that replacement were unfinished.
     run(plan_replacement(desired, world.observe(), "n2", by=""), world)
     noted = {Layout.PENDING_CHANGE: world.machines["n2"].paths[Layout.PENDING_CHANGE]}
     remove(desired, world, "n3")
@@ -228,7 +238,8 @@ def test_the_advice_names_both_nodes_of_a_replacement(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "text",
     [
-        # A note is `TASK NAME MEMBER_ID` and a newline. The first three are stale, and the others are damaged.
+        # A note is `TASK NAME MEMBER_ID` and a newline. The first three are stale: n2 is a voter, and n9 is no node.
+        # The others are damaged.
         "remove-node n2 77\n",
         "replace-node n2 77\n",
         "remove-node n9 77\n",
@@ -246,6 +257,7 @@ def test_a_note_that_is_stale_or_damaged_gives_no_advice(desired: DesiredState, 
 
 
 def test_a_repair_of_the_host_with_a_removals_note_keeps_that_note(tmp_path: Path) -> None:
+    """n1 holds the note about n5's removal. Replacing n1 adds its own note to that file."""
     five = desired_cluster(tmp_path, size=5)
     world = membership_world(five)
     world.write_files("n1", [FileSpec(Layout.PENDING_CHANGE, b"remove-node n5 77\n")])

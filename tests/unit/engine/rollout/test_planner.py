@@ -1,4 +1,11 @@
-"""The planner of deploy on a simulated cluster: the first deploy, also when it is interrupted."""
+"""The planner of deploy on a simulated cluster: the first deploy, also when it is interrupted.
+
+A *world* simulates the hosts: `observe()` returns their state, and `run` executes a plan on them. An empty plan is
+false. It raises `Crash` after `steps_until_kill` steps. A machine's `log` has its member's writes, and is None without
+data. `first_stage_done` gives a world in which etcd is installed and has never started, and the rest of that plan.
+The *marker* is the file on a host which says that its member has run, and with which IDs. A founding member's unit says
+`--initial-cluster-state=existing`, and overrides that with `new` only while there is no marker.
+"""
 
 from __future__ import annotations
 
@@ -65,6 +72,7 @@ def test_a_first_deploy_writes_each_unit_once(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
+    # `dropins` is the hash of the drop-ins on n2, and `tried` lists the hosts that test their unit before the start.
     ("settings", "dropins", "tried"),
     [("", "", []), ("heartbeat-interval: 150", "", ["n1", "n2", "n3"]), ("", "0" * 64, ["n2"])],
     ids=["plain", "a setting", "a drop-in on n2"],
@@ -81,7 +89,7 @@ def test_only_a_customised_unit_is_linted_and_tried(
 
 
 def test_unit_with_cluster_state_existing_is_not_rewritten(tmp_path: Path) -> None:
-    """Earlier releases rewrote the unit after the first start: nothing is left to do there."""
+    """Older versions of this program replaced the unit after the first start. Such a unit needs no change."""
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
     for node in desired.cluster.nodes:
@@ -94,7 +102,7 @@ def test_unit_with_cluster_state_existing_is_not_rewritten(tmp_path: Path) -> No
 def test_lost_marker_is_restored_with_cluster_state_existing(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
-    paths = {path: state for path, state in state.hosts["n2"].paths.items() if path != MARKER}
+    paths = {path: entry for path, entry in state.hosts["n2"].paths.items() if path != MARKER}
     spec = desired.spec(desired.cluster.node("n2"), replace(state.hosts["n2"], paths=paths), formed=True)
     assert MARKER in [link.path for link in spec.links]
     unit = next(file.data for file in spec.files if file.path == Layout.UNIT)
@@ -102,7 +110,7 @@ def test_lost_marker_is_restored_with_cluster_state_existing(tmp_path: Path) -> 
 
 
 def test_unit_with_a_literal_cluster_state_new_is_rewritten(tmp_path: Path) -> None:
-    """A released version leaves such a unit if it is killed right after the first start."""
+    """An older version of this program leaves such a unit if it is killed right after the first start."""
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
     text = world.machines["n2"].unit.replace(FOUNDING_ARGUMENTS, "--initial-cluster-state=new")
@@ -139,6 +147,7 @@ def test_interrupted_after_every_step_the_rest_is_planned(tmp_path: Path, size: 
     desired = desired_cluster(tmp_path, size)
     total = plan(desired, blank_world(desired).observe()).changes
     order = shuffled_order(seed)
+    # The last round lets all steps run, so nothing is killed.
     for kill_step in range(total + 1):
         world = blank_world(desired)
         world.steps_until_kill = kill_step
@@ -159,7 +168,7 @@ def test_interrupted_after_every_step_the_rest_is_planned(tmp_path: Path, size: 
 def test_deploy_finishes_if_members_start_by_themselves_after_planning(
     tmp_path: Path, started: tuple[str, ...]
 ) -> None:
-    """systemd retries, or a killed run's start arrives late. That may happen before the gate, even with an election."""
+    """systemd may retry a start, or the start by a killed run may arrive late. The members may even elect a leader."""
     desired = desired_cluster(tmp_path)
     world, remaining_plan = first_stage_done(desired)
     for name in started:
@@ -220,7 +229,7 @@ def test_deploy_interrupted_twice_still_converges(tmp_path: Path, seed: int) -> 
             try:
                 run(plan(desired, world.observe()), world, order)
             except Crash:
-                continue
+                continue  # a run with fewer steps than that ends without a kill
         world.steps_until_kill = None
         run(plan(desired, world.observe()), world, order)
         assert not plan(desired, world.observe()), (first, second)

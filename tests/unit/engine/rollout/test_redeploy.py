@@ -1,4 +1,11 @@
-"""The planner of deploy on a cluster that has run: rolling restarts, and members that are down or unhealthy."""
+"""The planner of deploy on a cluster that has run: rolling restarts, and members that are down or unhealthy.
+
+A *world* simulates the hosts: `observe()` returns their state, and `run` executes a plan on them. An empty plan is
+false. Its `fewest_serving` is the fewest members that served at any time. A stage's *gate* is checked before its steps,
+and its `until` is awaited after them. Both return a reason to hold on, or None to go ahead.
+In a host's state, `endpoint=None` and `members=None` mean that the member does not answer. The *digest* is a hash of
+the configuration, which the unit puts into etcd's environment.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +55,7 @@ def test_a_changed_setting_restarts_one_at_a_time_leader_last(tmp_path: Path) ->
 def test_log_directory_is_created_before_any_restart(tmp_path: Path) -> None:
     world = deployed_world(desired_cluster(tmp_path))
     desired = desired_cluster(tmp_path, settings="log-outputs: [stderr, /var/log/etcd/etcd.log]")
-    shared = PathState("directory", 0o2750, "etcd", "adm")
+    shared = PathState("directory", 0o2750, "etcd", "adm")  # exists already, and must keep its mode and group
     world.machines["n2"].paths["/var/log/etcd"] = shared
     run(plan(desired, world.observe()), world)
     assert world.fewest_serving == 2
@@ -71,9 +78,8 @@ def test_a_member_that_runs_and_does_not_serve_is_restarted_first(tmp_path: Path
         assert stage.gate is None or stage.gate(state) is None  # nothing holds it back
     assert third.gate
     assert third.gate(state)  # a reason: the gate is closed while n3 does not serve
-    assert not any(isinstance(step, MoveLeader) for step in first.steps), (
-        "it leads nobody, and answers nothing"
-    )
+    # n3 is not the leader, so there is no leadership to hand over.
+    assert not any(isinstance(step, MoveLeader) for step in first.steps)
 
 
 def test_unhealthy_member_with_correct_files_marks_the_plan_incomplete(tmp_path: Path) -> None:
@@ -86,11 +92,11 @@ def test_unhealthy_member_with_correct_files_marks_the_plan_incomplete(tmp_path:
     hung = with_host(state, "n3", hung_host)
     deploy_plan = plan(desired, hung)
     assert not deploy_plan
-    assert deploy_plan.incomplete is True
+    assert deploy_plan.incomplete is True  # the task fails, although it has nothing to do
     (note,) = deploy_plan.notes
     assert note.startswith("n3 is running but unhealthy: context deadline exceeded. See `logs --node n3`")
 
-    # With a step for another host, only the note remains.
+    # If the plan has a step for another host, it is not marked as incomplete, but keeps the note.
     world.machines["n1"].paths.pop("/etc/etcd/etcdctl.env")
     state = world.observe()
     deploy_plan = plan(desired, with_host(state, "n3", hung_host))
@@ -106,6 +112,7 @@ def test_unhealthy_member_with_correct_files_marks_the_plan_incomplete(tmp_path:
 
 
 def test_a_member_that_has_to_be_replaced_waits_for_the_others(tmp_path: Path) -> None:
+    """n3 runs with its data in the wrong place, so it must be replaced. First the stopped n2 is started."""
     desired = replace(desired_cluster(tmp_path), defer_replacements=True)
     world = deployed_world(desired)
     world.machines["n2"].running = False
@@ -132,10 +139,10 @@ def test_a_member_that_has_to_be_replaced_waits_for_the_others(tmp_path: Path) -
 
 
 def test_interrupted_rolling_restart_restarts_each_member_only_once(tmp_path: Path) -> None:
-    first = deployed_world(desired_cluster(tmp_path))
-    first.reset_run()
+    deployed = deployed_world(desired_cluster(tmp_path))
+    deployed.reset_run()
     desired = desired_cluster(tmp_path, settings=NEW_SETTINGS)
-    for world in killed_runs(first, lambda world: plan(desired, world.observe())):
+    for world in killed_runs(deployed, lambda world: plan(desired, world.observe())):
         run(plan(desired, world.observe()), world)
         assert world.fewest_serving == 2
         assert {machine.starts for machine in world.machines.values()} == {2}, "each restarted exactly once"
@@ -166,8 +173,9 @@ def test_a_flag_that_was_edited_by_hand_is_undone(tmp_path: Path) -> None:
     deploy_plan = plan(desired, world.observe())
     assert restart_order(deploy_plan) == ["n2"]
 
+    # A run that is killed between writing the unit and the restart leaves the right file, and the edited process.
     machine.paths[Layout.UNIT] = unit
-    assert restart_order(plan(desired, world.observe())) == ["n2"], "killed between writing and restarting"
+    assert restart_order(plan(desired, world.observe())) == ["n2"]
     run(deploy_plan, world)
     assert not plan(desired, world.observe())
 
@@ -270,6 +278,7 @@ def test_deploy_fixes_a_bad_setting_that_cost_the_quorum(tmp_path: Path) -> None
     desired = desired_cluster(tmp_path, settings=NEW_SETTINGS)
     run(plan(desired, world.observe()), world)
     assert world.has_quorum()
+    # The write that `deployed_world` has made.
     assert all(machine.log == ["first"] for machine in world.machines.values())
     assert not plan(desired, world.observe())
 
@@ -277,7 +286,10 @@ def test_deploy_fixes_a_bad_setting_that_cost_the_quorum(tmp_path: Path) -> None
 def state_with_retrying_member(
     desired: DesiredState, wrong_dir: bool = False, **unit: object
 ) -> ClusterState:
-    """Return a state in which no member runs, and systemd keeps starting n2."""
+    """Return a state in which no member runs, and systemd keeps starting n2.
+
+    With `wrong_dir`, its unit names /srv/etcd as the data directory. `unit` has more fields of its `UnitState`.
+    """
     world = deployed_world(desired)
     world.stop_all()
     state = world.observe()
@@ -311,11 +323,13 @@ def test_members_using_a_wrong_data_path_are_stopped_before_any_start(
 def test_operator_must_stop_a_retrying_member_if_another_is_silent(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     state = state_with_retrying_member(desired, needs_reload=True)
+    # n1 runs, but does not answer.
     unit = deployed_world(desired).observe().hosts["n1"].unit
     state = with_host_fields(state, "n1", unit=unit)
     with pytest.raises(Refused) as caught:
         plan(desired, state)
     assert caught.value.hint == "stop it yourself: run `sudo systemctl stop etcd` on n2, then `deploy`"
+    # Once the operator has stopped n2, the plan starts the two members that are down.
     assert {step.host for step in plan(desired, as_stopped(state, ["n2"])).stages[-1].steps} == {"n2", "n3"}
 
 
@@ -331,7 +345,7 @@ def test_deploy_rewrites_the_lost_certificates_of_one_member_and_then_restarts_t
     assert len(world.observe().serving) == 2
 
     deploy_plan = plan(desired, world.observe())
-    refuse_closed_gates(deploy_plan)
+    refuse_closed_gates(deploy_plan)  # raises if a gate of the plan can never open
     run(deploy_plan, world)
 
     assert len(world.observe().serving) == 3

@@ -1,4 +1,8 @@
-"""Nodes are named differently in the inventory than in the member list. The error names them, and the edit to make."""
+"""Nodes are named differently in the inventory than in the member list. The error names them, and the edit to make.
+
+The error says "inventory.yaml:5" because n1, n2 and n3 are on lines 4, 5 and 6 of the inventory. `_rows` gives the rows
+of the task `members`, and `find` looks up the member for a task's `--name`.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,7 @@ def renamed_cluster(tmp_path: Path, **names: str) -> tuple[DesiredState, Cluster
     desired = desired_cluster(tmp_path)
     state = membership_world(desired).observe()
     new_names = {old: names.get(old, old) for old in ("n1", "n2", "n3")}
-    lines = "".join(f"  {new}: 10.0.0.{old[1]}\n" for old, new in new_names.items())
+    lines = "".join(f"  {new}: 10.0.0.{number}\n" for number, new in enumerate(new_names.values(), 1))
     path = tmp_path / "inventory.yaml"
     path.write_text(f'cluster: demo\nversion: "3.6.14"\nnodes:\n{lines}')
     hosts = {new_names[name]: replace(host, node=new_names[name]) for name, host in state.hosts.items()}
@@ -70,7 +74,9 @@ def test_swapped_node_names_are_reported_for_both_nodes(tmp_path: Path) -> None:
     with pytest.raises(Refused) as refusal:
         find(desired.cluster, state, "n2")
     assert "it belongs to node n3" in refusal.value.hosts["n2"]
-    assert "remove-node" not in refusal.value.hosts["n2"], "that one serves"
+    assert "remove-node" not in refusal.value.hosts["n2"], (
+        "the member named n2 is healthy, so no removal is advised"
+    )
 
 
 def test_status_reports_swapped_node_names(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

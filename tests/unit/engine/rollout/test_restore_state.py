@@ -2,6 +2,10 @@
 
 Each host has a note of the form `STAMP TASK [WORD]...`. `undone=ID` marks an undo, `serving` says that the data is in
 place, and `done` that the run has finished. `ended STAMP done` records a run that was undone or given up.
+
+`recover` and `readdress` also *rebuild* the cluster from data, and write the same note. A host has *swapped* once its
+old data is moved aside. `with_ending` adds the work that an interrupted rebuild has left, such as updating the clients,
+to the `TaskPolicy` of the task that ends it. `START` is the policy of `start`.
 """
 
 from __future__ import annotations
@@ -54,6 +58,7 @@ def deployment(tmp_path: Path) -> Deployment:
 
 
 def observe_notes(deployment: Deployment) -> ClusterState:
+    """Observe the hosts, including the file that has the note."""
     return deployment.world.observe(
         dict.fromkeys(deployment.world.machines, (deployment.cluster.paths.restore_note,))
     )
@@ -82,6 +87,7 @@ def test_restore_notes_are_parsed_and_invalid_notes_ignored(deployment: Deployme
 def test_a_stopped_restore_is_continued_only_if_its_data_never_had_a_leader(deployment, term, continued):
     mark_swapped(deployment, "n1", "n2", "n3")
     deployment.world.stop_all()
+    # The end of n1's log, which is in this term.
     tail = Tail(term=term, index=9, state=HardState(term=term, commit=1), end=100, crc=0, member=7)
     log = Survivor("n1", tail, "0.wal", written=UNFINISHED.began, database_bytes=1)
     note = note_to_continue(OurInstallation(deployment.session()), observe_notes(deployment), {"n1": log})
@@ -95,6 +101,7 @@ def test_a_note_keeps_its_phase_and_any_name_of_a_backup():
 
 
 def test_undo_noted_on_only_one_host_is_not_taken_for_a_serving_undo():
+    """The other hosts say `serving` about the restore itself. That must not be combined with the undo on n1."""
     serving = f"{UNFINISHED.stamp} restore serving\n"
     assert note_from(f"{UNFINISHED.stamp} restore undone=ab\n", serving, serving) == replace(
         UNFINISHED, serving=True
@@ -109,6 +116,7 @@ def test_an_ending_outranks_the_older_note_of_a_host_that_returns(older):
 
 
 def test_an_ending_does_not_hide_a_later_run():
+    # `switching`: neither serving nor done.
     assert note_from(f"{UNFINISHED.stamp} restore\n", "ended 20250101T000000 done\n").switching
 
 
@@ -140,6 +148,7 @@ def test_other_tasks_are_refused_during_an_unfinished_restore(task: str) -> None
 
 
 def test_start_applies_no_auth_from_an_old_inventory(deployment, monkeypatch):
+    """A colleague has turned auth on. Updating the clients from this inventory would turn it off again."""
     revert = inventory_check.Revert(
         "auth",
         our_value="false",
@@ -168,6 +177,7 @@ def test_tasks_that_can_end_an_unfinished_restore_are_allowed() -> None:
 
 @pytest.mark.parametrize("policy", [START, TaskPolicy("readdress", ends_rebuild=True)])
 @pytest.mark.parametrize(
+    # `REBUILT` is the update for clients after older data was put in place. A plain `readdress` keeps the data.
     ("words", "client_update"),
     [("restore", REBUILT), ("readdress", ClientUpdate()), ("readdress undone=ab", REBUILT)],
 )
@@ -177,7 +187,7 @@ def test_task_that_ends_a_rebuild_takes_over_its_client_update(deployment, polic
 
 
 def test_start_delivers_nothing_from_a_store_that_may_be_outdated(deployment):
-    """A store with a damaged history counts as behind, but is still read."""
+    """`outdated_parts` says that the certificate store may be behind the hosts. `start` then leaves the clients alone."""
     session = deployment.session()
     session = replace(session, access=replace(session.access, outdated_parts={"nodes": None}))
     assert with_ending(session, START, replace(UNFINISHED, serving=True)) == START
@@ -192,7 +202,7 @@ def mark_swapped(deployment: Deployment, *names: str) -> None:
 
 
 def test_start_ends_an_unfinished_restore_without_stopping_members(deployment: Deployment) -> None:
-    """A cluster may have served for weeks with such a note. `plan` is refused before `start`, and is empty after it."""
+    """A cluster may have served for weeks with such a note. A dry run of `deploy` is refused until `start` has run."""
     mark_swapped(deployment, "n1", "n2", "n3")
     starts = deployment.starts()
     with pytest.raises(Refused, match="has not finished"):
@@ -211,12 +221,17 @@ def test_start_ends_a_half_swapped_restore_if_a_majority_serves(
     """After a reboot the majority serves. `status` advises only `start`, which ends the restore and names the other host."""
     mark_swapped(deployment, "n1", "n2")
     state = observe_notes(deployment)
-    other = state.hosts["n3"]
-    assert other.marker
-    other = replace(other, marker=replace(other.marker, cluster_id=0xBAD), members=None)
-    assert other.endpoint
-    other = replace(other, endpoint=replace(other.endpoint, cluster_id=0xBAD))
-    state = with_host(state, "n3", other)
+    # n3 has not swapped, so it runs with another cluster ID than the majority.
+    n3 = state.hosts["n3"]
+    assert n3.marker
+    assert n3.endpoint
+    n3 = replace(
+        n3,
+        marker=replace(n3.marker, cluster_id=0xBAD),
+        endpoint=replace(n3.endpoint, cluster_id=0xBAD),
+        members=None,
+    )
+    state = with_host(state, "n3", n3)
 
     # What `start` plans.
     refuse_half_swapped(OurInstallation(deployment.session()), state)

@@ -1,4 +1,8 @@
-"""A transient state is observed again before any decision is based on it."""
+"""A transient state is observed again before any decision is based on it.
+
+Each test replays a list of states, one for each observation. `observe_stable` takes states until one is stable, and the
+number of states that are left over shows where it stopped. To be *awaited* is to count as transient.
+"""
 
 from __future__ import annotations
 
@@ -33,11 +37,13 @@ def healthy(tmp_path: Path) -> ClusterState:
 
 
 def with_changes(state: ClusterState, *names: str, **changes: object) -> ClusterState:
+    """Return the state with these fields changed on each of the named hosts."""
     hosts = {name: replace(state.hosts[name], **changes) for name in names}  # type: ignore[arg-type]
     return replace(state, hosts={**state.hosts, **hosts})
 
 
 def with_silent(state: ClusterState, *names: str) -> ClusterState:
+    """Return the state in which the named members do not answer."""
     return with_changes(state, *names, endpoint=None, members=None)
 
 
@@ -56,6 +62,7 @@ def observe_until_stable(*states: ClusterState) -> Outcome:
 
 
 def test_an_answer_an_election_and_a_first_log_are_awaited(healthy: ClusterState) -> None:
+    # etcd runs, but has written no log yet.
     starting = with_changes(healthy, "n2", data=Data.ABSENT, marker=None)
     for transient in (with_silent(healthy, "n3"), with_silent(healthy, "n1", "n2", "n3"), starting):
         assert observe_until_stable(transient, healthy, healthy) == Outcome(healthy, unobserved=1)
@@ -68,6 +75,7 @@ def test_a_first_start_that_systemd_repeats_is_awaited(healthy: ClusterState) ->
     )
     again = with_changes(failed, "n3", unit=UnitState(active="activating", sub="auto-restart"))
     assert observe_until_stable(again, healthy, healthy) == Outcome(healthy, unobserved=1)
+    # Systemd has given up, so nothing will change.
     assert observe_until_stable(failed, healthy) == Outcome(failed, unobserved=1)
 
 
@@ -94,10 +102,12 @@ def test_pending_restart_is_awaited(healthy: ClusterState) -> None:
 def test_stable_state_is_accepted_without_waiting(healthy: ClusterState) -> None:
     endpoint = healthy.hosts["n1"].endpoint
     assert endpoint is not None
+    # n2 and n3 are stopped. Once n1 reports that it has no leader, the state is stable.
     down = with_changes(with_silent(healthy, "n2", "n3"), "n2", "n3", unit=UnitState())
     alone = with_changes(down, "n1", members=None, endpoint=replace(endpoint, leader=0))
     for settled in (healthy, alone):
         assert observe_until_stable(settled, healthy) == Outcome(settled, unobserved=1)
+    # Before that, n1 may be silent, or still report its old leader.
     for transient in (with_silent(down, "n1"), with_changes(down, "n1", members=None)):
         assert observe_until_stable(transient, alone, healthy) == Outcome(alone, unobserved=1)
 
@@ -115,6 +125,7 @@ def test_member_without_etcdctl_is_not_waited_for(healthy: ClusterState) -> None
 def test_wait_for_a_silent_member_times_out(healthy: ClusterState, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(stability, "SETTLE", -1.0)  # the deadline has already passed
     hung = with_silent(healthy, "n3")
+    # A doubtful state always gets a second look, but no third.
     assert observe_until_stable(hung, hung, healthy) == Outcome(hung, unobserved=1)
 
 

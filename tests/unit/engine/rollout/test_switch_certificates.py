@@ -1,4 +1,9 @@
-"""Which files on a host are checked before its leaf certificates change, and how the plan describes the change."""
+"""Which files on a host are checked before its leaf certificates change, and how the plan describes the change.
+
+A *deployment* is a simulated cluster of n1 to n3 with its certificate store. A *generation* is the whole set of
+certificates in the store, and a *leaf* is one that is not a CA. On a host, each set of certificates has a directory
+below /etc/etcd/pki. To *switch* is to write a new directory and point the link `current` at it.
+"""
 
 from __future__ import annotations
 
@@ -68,7 +73,7 @@ def test_a_switch_is_one_step_that_shows_no_key(make_deployment: DeploymentFacto
     assert step.diff.count("(private key, not shown)") == 3
     assert not switch_certificates.linked_to(desired, spec, host)
     assert list(switch_certificates.file_faults(desired, spec, host)) == [], (
-        "other certificates are not damaged ones"
+        "files of the previous set do not count as damaged"
     )
 
 
@@ -105,15 +110,13 @@ def test_different_ca_bundle_is_detected_by_checksum(make_deployment: Deployment
 
     generation = desired.generation
     both = generation.ca_bundle + generation.peer_ca_bundle
-    wider = (
-        replace(generation, ca_bundle=both)
-        if bundle == "ca_bundle"
-        else replace(generation, peer_ca_bundle=both)
-    )
+    wider = replace(generation, **{bundle: both})
     other = replace(desired, generation=wider)
     assert switch_certificates.has_other_bundle(other, "n1", host)
+    # A bundle that was not observed does not count as different.
     assert not switch_certificates.has_other_bundle(other, "n1", replace(host, paths={}))
 
+    # The observation covers all paths that the check needs, except the two keys that exist only with auth.
     unseen = set(switch_certificates.bundle_paths(desired)) - set(host.paths)
     assert {path.rpartition("/")[2] for path in unseen} == {"token.key", "login.key"}, (
         "a cluster without auth has none"
@@ -130,5 +133,5 @@ def test_switching_lists_the_running_nodes_whose_certificates_change(
     deployment.world.stop("n2")
     plan = deployment.rotate(FORCED, dry_run=True)
     assert set(switch_certificates.switched_members(plan)) == {"n1", "n3"}, (
-        "whoever does not serve meets nobody"
+        "a stopped member is not switched while it runs"
     )

@@ -1,4 +1,10 @@
-"""A member's name is untrusted. It adds no line to other members' units, and the member can still be removed."""
+"""A member's name is untrusted. It adds no line to other members' units, and the member can still be removed.
+
+A name reaches a unit through the flag `--initial-cluster`. The second half of the file tests other text from members
+and hosts.
+Hypothesis draws hostile texts from `untrusted_input`. `result_or_refusal` returns a call's result and its error
+message, of which one is missing. A `CannedHost` answers each command, named by its description, with a fixed result.
+"""
 
 from __future__ import annotations
 
@@ -36,6 +42,7 @@ from tests.unit import untrusted_input
 from tests.unit.desired import systemd
 from tests.unit.observed.recorded_answers import recorded_host
 
+# A unit that was recorded on a real host, with its addresses changed to those of CLUSTER: 10.0.0.1 and so on.
 UNIT = (recorded_host("deployed").paths[Layout.UNIT].text or "").replace("10.212.158.1", "10.0.0.")
 CLUSTER = cluster_spec()
 IDS = {"n1": 0xA1, "n2": 0xA2, "n3": 0xA3}
@@ -43,6 +50,7 @@ OUR_MEMBERS = [
     {"ID": id, "name": name, "peerURLs": [f"https://10.0.0.{name[1]}:2380"], "clientURLs": ["https://x:1"]}
     for name, id in IDS.items()
 ]
+# The URLs of the hostile member: a valid one that is no node's, or any text.
 URLS = st.lists(st.just("https://10.9.9.9:2380") | untrusted_input.TEXT, max_size=3)
 UNIT_CONFIG = UnitConfig(
     data="/var/lib/etcd",
@@ -120,10 +128,12 @@ def test_hostile_member_name_cannot_inject_lines_into_units(name: str, urls: lis
 def test_member_with_a_hostile_name_can_be_selected_for_removal(name: str, urls: list[str]) -> None:
     state = serving_state(member_list({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls}))
     (hostile,) = (member for member in state.members if member.id == 0xBAD)
+    # It is found both by the name that our safety checks give it, and by its ID.
     for called in (membership.gate_name(state, hostile), "bad"):  # "bad" is its ID in hex
         member = find(CLUSTER, state, called).member
         assert member
         assert member.id == 0xBAD
+    # Our own nodes are still found, unless the hostile member has taken that very name.
     for node in CLUSTER.nodes:
         if name != node.name:
             target = find(CLUSTER, state, node.name)
@@ -138,6 +148,7 @@ def test_duplicate_member_name_is_replaced_by_the_id_in_initial_cluster() -> Non
 
 
 def test_member_id_wins_over_another_members_identical_name() -> None:
+    """Each of the two members has the other's ID, in hex, as its name."""
     state = serving_state(member_list({"ID": 0xBAD, "name": "bae"}, {"ID": 0xBAE, "name": "bad"}))
     for id in (0xBAD, 0xBAE):
         member = find(CLUSTER, state, f"{id:x}").member
@@ -171,6 +182,7 @@ def test_any_hashkv_output_gives_valid_numbers_or_an_error(text: str) -> None:
     )
 
 
+# `before` is what etcdctl prints before its JSON.
 @pytest.mark.parametrize("before", ["", '{"level":"warn","msg":"unrecognized environment variable"}\n'])
 def test_hash_of_a_never_compacted_member_is_parsed(before: str) -> None:
     """This is the answer of etcd 3.6.14. 3.4.23, 3.5.33 and 3.7.1 also report the compact revision as -1."""
@@ -233,6 +245,7 @@ def test_any_journal_line_gives_a_valid_timestamp_or_is_skipped(text: str) -> No
 
 
 @untrusted_input.few_examples
+# Any text, or something like a note: a stamp with a year of four or five digits, and some words.
 @given(untrusted_input.TEXT | st.from_regex(r"\d{4,5}\d{4}T\d{6}( \w+)*", fullmatch=True))
 @example("20270103T094000 n2")
 def test_any_restore_note_is_well_formed_or_ignored(text: str) -> None:
@@ -261,6 +274,7 @@ def test_any_lock_holder_text_gives_a_safe_one_line_message(holder: str, process
         assert isinstance(problem, Problem)
         assert untrusted_input.is_one_line(problem.message)
         assert untrusted_input.is_one_line(problem.hint)
+    # The lock file has the holder as JSON, and then its process ID. Only digits may follow `sudo kill` in the advice.
     hint = fence.lock_error("n1", f"{{}}\n{process}\n{number}\n").hint
     assert "sudo kill" not in hint or process.strip().split("\n")[0].isdigit()
 

@@ -1,4 +1,7 @@
-"""The verification after a run reports remaining steps, and does not run them: nobody has confirmed them."""
+"""The verification after a run reports remaining steps, and does not run them: nobody has confirmed them.
+
+`make_deployment` gives a simulated cluster of n1 to n3. Its `starts()` tells how often each member was started.
+"""
 
 from __future__ import annotations
 

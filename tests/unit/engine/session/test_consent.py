@@ -1,4 +1,9 @@
-"""Consent: a plan needs --yes, a loss needs the cluster's name, and a dry run needs none."""
+"""Consent: a plan needs --yes, a loss needs the cluster's name, and a dry run needs none.
+
+`obtain` shows the plan, asks if it must, and returns whether to run it. A plan's `dangers` are what it may lose. Its
+*objection* is a reason to do something else, which only a person or `--confirm` can overrule. `unattended_consent` is a
+run with `--yes` and without a terminal.
+"""
 
 from __future__ import annotations
 
@@ -36,6 +41,7 @@ class RecordingAsker:
 
 
 def consent(asker: RecordingAsker, shown: list[Plan], **flags) -> Consent:
+    """Return a consent for the cluster `demo` with these command-line flags. It appends each plan to `shown`."""
     return Consent(shown.append, asker, cluster="demo", **flags)
 
 
@@ -150,8 +156,8 @@ def test_an_objection_ends_the_task_only_if_nobody_can_overrule_it() -> None:
 class SlowAsker(RecordingAsker):
     """Says yes after a while."""
 
-    after: float = 0.0  # seconds
-    now: float = 0.0
+    after: float = 0.0  # the seconds that each answer takes
+    now: float = 0.0  # a fake clock, which each answer advances
 
     def confirm(self, question: str) -> bool:
         self.now += self.after
@@ -163,7 +169,7 @@ class SlowAsker(RecordingAsker):
 
 
 def test_two_minutes_are_time_enough_to_read_a_plan() -> None:
-    for after in (120.0, STALE):
+    for after in (120.0, STALE):  # STALE is the limit: five minutes
         asker = SlowAsker(after=after)
         assert replace(consent(asker, shown=[]), clock=lambda who=asker: who.now).obtain(PLAN)
 

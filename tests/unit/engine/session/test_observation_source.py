@@ -1,4 +1,9 @@
-"""Whether an observation asks the member directly, or runs `etcdctl` on its host."""
+"""Whether an observation asks the member directly, or runs `etcdctl` on its host.
+
+Asking *directly*, through etcd's API, is faster, so `etcdctl` is only the fallback. `observer.refresh` updates an
+earlier observation by asking only the members. It returns None if the hosts must be read again. A host's *activity* is
+a cheap summary, such as the unit's state and process ID, which shows whether anything happened there.
+"""
 
 from __future__ import annotations
 
@@ -47,6 +52,7 @@ class OneHost:
 
     def __init__(self, folder: Path, patch: pytest.MonkeyPatch, *, answers_directly: bool = True) -> None:
         desired = desired_cluster(folder)
+        # `listed_by` has the cluster ID and the member ID from the answer to `member list`.
         self.with_answers = replace(deployed_world(desired).observe().hosts["n1"], listed_by=(1, 2))
         endpoint = url(desired.cluster.node("n1").bind_address, desired.cluster.ports.client)
         # Only the endpoint and the number of listed members matter.
@@ -60,7 +66,7 @@ class OneHost:
         assert self.with_answers.members
         self.answers = Answers(self.with_answers.endpoint, self.with_answers.members, listed_by=(1, 2))
         self.members = CannedConnections(self.answers if answers_directly else None)
-        host = type("Named", (), {"name": "n1"})()
+        host = type("Named", (), {"name": "n1"})()  # a host of which only the name is used
         self.session = Session(
             desired.cluster,
             Fleet({"n1": host}),
@@ -104,7 +110,12 @@ def test_silent_member_is_asked_through_etcdctl_until_it_answers(
     assert one_host.host_state().health.serves_reads
     assert one_host.used_etcdctl == [False, True, True]  # the first observation tries both ways
     one_host.members.answers = one_host.answers
-    until(lambda: one_host.host_state() and not one_host.used_etcdctl[-1])
+
+    def observes_without_etcdctl() -> bool:
+        one_host.host_state()
+        return not one_host.used_etcdctl[-1]
+
+    until(observes_without_etcdctl)
 
 
 def test_member_listening_on_another_endpoint_is_asked_through_etcdctl(
@@ -175,6 +186,7 @@ def test_hosts_must_be_read_again_once_a_stopped_member_answers(tmp_path, monkey
     assert one_host.session.observer.refresh(state) is None
 
 
+# A member's metrics show its links to peers; this page shows none. Without a page, the earlier link to member 2 stays.
 @pytest.mark.parametrize(("page", "links"), [("etcd_server_id 1", set()), ("", {2})])
 def test_links_are_asked_again_and_kept_without_metrics(tmp_path, monkeypatch, page, links):
     one_host = OneHost(tmp_path, monkeypatch)
@@ -183,7 +195,8 @@ def test_links_are_asked_again_and_kept_without_metrics(tmp_path, monkeypatch, p
     assert one_host.session.observer.refresh(one_host.session.observe()).hosts["n1"].wire.links == links
 
 
-# An observation is fresh for 2 s. The host reports a change, so `refresh` returns None exactly if it has checked the host.
+# `age` is the seconds since the host was read; an observation is fresh for 2 s. The host would report a change of its
+# activity, so `refresh` returns None exactly if it has checked that.
 @pytest.mark.parametrize(
     ("age", "active", "checked"), [(0, "active", False), (3, "active", True), (0, "inactive", True)]
 )
@@ -202,6 +215,7 @@ def test_activity_is_checked_on_a_host_that_was_read_earlier_or_has_no_healthy_m
 
 
 def test_activity_is_checked_on_a_host_whose_reading_was_slow_and_has_just_ended(tmp_path, monkeypatch):
+    """The observation began 3 s ago, and the reading of the host ended just now. The earlier time counts."""
     one_host = OneHost(tmp_path, monkeypatch, answers_directly=True)
     now = clock()
     monkeypatch.setattr(observer, "clock", lambda: now)

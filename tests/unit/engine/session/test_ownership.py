@@ -1,4 +1,9 @@
-"""Decide which cluster a host's data belongs to when only its log shows that."""
+"""Decide which cluster a host's data belongs to when only its log shows that.
+
+The *marker* is the file on a host which says that its member has run, and with which IDs. It is a link to the *identity
+file*, which has those IDs. If either is lost, `with_lost_markers` fills in the marker from `ids_in_log`: the cluster ID
+and member ID in the write-ahead log. It does so only if those IDs are this node's own.
+"""
 
 from __future__ import annotations
 
@@ -32,6 +37,8 @@ def reinstalled_host(host: HostState, written_by: tuple[int, int]) -> HostState:
     )
 
 
+# `whose` is the data on n3's disk. With "a copy of its own", n1 has the same data, so neither can be trusted.
+# Without `serving`, no member answers.
 @pytest.mark.parametrize("serving", [True, False])
 @pytest.mark.parametrize("whose", ["its own", "n2's", "another cluster's", "a copy of its own"])
 def test_reinstalled_host_is_recognised_only_by_its_own_members_data(
@@ -112,6 +119,7 @@ def test_replaced_member_without_a_marker_is_recognised_by_its_wal(tmp_path: Pat
         ids_in_log=ids,
         missing=("/etc/etcd/pki",),
     )
+    # The member list, as each host reports it, has the new ID for n3.
     listed = {
         name: replace(
             each, members=tuple(replace(m, id=0xABC) if m.name == "n3" else m for m in each.members or ())
@@ -131,7 +139,8 @@ def test_replaced_member_without_a_marker_is_recognised_by_its_wal(tmp_path: Pat
     }
     with_markers = with_lost_markers(desired.cluster, replace(state, hosts=only_logs), desired.generation)
     assert not any(host.marker for host in with_markers.hosts.values())
-    recorded_run = Formed(cluster_id=0xC4, seen=datetime.now(UTC))  # the cluster was restored since
+    # The store has the ID from before a restore. The hosts have our cluster token, so the ID in their logs counts too.
+    recorded_run = Formed(cluster_id=0xC4, seen=datetime.now(UTC))
     served = replace(desired.generation, formed=recorded_run)
     with_markers = with_lost_markers(desired.cluster, replace(state, hosts=only_logs), served)
     assert {each.marker.cluster_id for each in with_markers.hosts.values() if each.marker} == {0xC5}

@@ -1,4 +1,8 @@
-"""A session observes all hosts, even if some of them fail."""
+"""A session observes all hosts, even if some of them fail.
+
+A `CannedHost` answers each command, named by its description, with a fixed result or exception, and records the
+commands in `asked`. The script that observes a host prints sections that begin with `@@NAME`.
+"""
 
 from __future__ import annotations
 
@@ -77,7 +81,7 @@ def test_resolved_fails_if_a_node_address_is_unknown() -> None:
 
 
 def test_why_a_start_failed_is_read_from_the_journal_only() -> None:
-    """If etcd logs only to a file, the error advises `logs`, which names that file."""
+    """If etcd logs only to a file, that file is not read. The error advises the task `logs` instead."""
     host = CannedHost("n1", {"read the journal": command_result(entry("Starting etcd...", systemd=True))})
     (node,) = cluster_spec(size=1).nodes
     spec = replace(
@@ -93,4 +97,4 @@ def test_why_a_start_failed_is_read_from_the_journal_only() -> None:
 
     assert problem.hosts["n1"].startswith("etcd is failed")
     assert "`logs`" in problem.hint
-    assert len(host.asked) == 1
+    assert len(host.asked) == 1  # only the journal was read

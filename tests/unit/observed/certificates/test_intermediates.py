@@ -1,4 +1,9 @@
-"""Intermediate CAs are listed for every place, and checked like the other certificates."""
+"""Intermediate CAs are listed for every place, and checked like the other certificates.
+
+A *survey* is all that the task `certs` has seen: the local store (its `generation`), and the files and ports of each
+node. `judge` makes one row for each certificate in each *place*: "laptop" (the store), "disk", or "wire:PORT" (what the
+port serves). `BORN` is the time at which all certificates were issued.
+"""
 
 from __future__ import annotations
 
@@ -40,10 +45,11 @@ DAY = timedelta(days=1)
 
 
 def with_intermediate(days: int = 1000, *, outside: bool = False) -> Generation:
-    """Return a generation whose client CA signs through an intermediate. With `outside`, its keys are external."""
+    """Return a generation whose client CA signs through an intermediate. With `outside`, that CA is external."""
     root = generation().authorities.client
-    inner, _ = intermediate(root, days)
+    inner, _ = intermediate(root, days)  # "inner" also begins its subject
     signed = replace(generation(), authorities=replace(generation().authorities, client=inner))
+    # Drop all leaves, so that they are issued again by the intermediate.
     renewed = renew_leaves(replace(signed, credentials={}, leaves={}), CLUSTER, BORN)
     if outside:
         trusted = Authority(root.certificate, None, is_external=True)
@@ -109,6 +115,7 @@ def test_expiring_or_expired_intermediate_is_reported(outside: bool, fix: str) -
     rows = intermediate_rows(survey)
     assert {(row.verdict, row.faults[0].fix) for row in rows} == {(Validity.EXPIRING, fix)}
 
+    # `failing(span)` is true of what expires within that span. Here 400 days are left.
     cert_report = report(survey_of(with_intermediate(outside=outside), age=600 * DAY))
     assert {row.role for row in cert_report.failing(500 * DAY)} >= {CLIENT_INTERMEDIATE}
 
@@ -145,7 +152,7 @@ def test_certificate_file_without_the_intermediate_is_reported() -> None:
     survey = survey_of(with_intermediate())
     stored = survey.generation
     assert stored
-    bare = chain.pem(chain.load(stored.credential("n2", Kind.SERVER).certificate_pem)[:1])
+    bare = chain.pem(chain.load(stored.credential("n2", Kind.SERVER).certificate_pem)[:1])  # only the leaf
     wire = survey.nodes["n2"].wire
     assert wire
     survey = with_files(survey, "n2", {"server.crt": pki_file(bare)})
@@ -162,6 +169,7 @@ def test_certificate_file_without_the_intermediate_is_reported() -> None:
 
 
 def test_unobservable_intermediate_is_not_reported_as_missing() -> None:
+    """No port's chain was seen, because this survey is not from `survey_of`. n3 was not reached at all."""
     survey = healthy_certificates(with_intermediate())
     wire = survey.nodes["n1"].wire
     assert wire

@@ -1,4 +1,8 @@
-"""Read a node's certificates in one round trip. The real script runs on files of this machine."""
+"""Read a node's certificates in one round trip. The real script runs on files of this machine.
+
+The script prints sections that begin with `@@NAME`, and ends with `@@end`. A `LocalHost` runs it here, and a
+`CannedHost` gives a fixed answer. Both record their commands in `asked`.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,7 @@ from etcdctl_remote.observed.certificates.on_node import NodeCertificates, parse
 from tests.shells import runs
 from tests.simulation.fake_hosts import CannedHost, LocalHost, cluster_spec, command_result, fake_session
 
-pytestmark = runs()
+pytestmark = runs()  # every test runs once for each shell
 
 
 def host_with_certificates(folder: Path) -> LocalHost:
@@ -23,7 +27,7 @@ def host_with_certificates(folder: Path) -> LocalHost:
     pki.mkdir(parents=True)
     (folder / "pki" / "current").symlink_to("0123")
     for name, content in (
-        ("server.crt", "a certificate\n\n@@end\n"),
+        ("server.crt", "a certificate\n\n@@end\n"),  # must not be taken for the end of the script's output
         ("server.key", "a secret"),
         ("note.txt", "x"),
     ):
@@ -64,7 +68,7 @@ def test_no_key_leaves_the_host(tmp_path: Path) -> None:
     assert b"YSBzZWNyZXQ" not in answer  # "a secret" in base64
 
 
-@runs("observe/certificates")
+@runs("observe/certificates")  # also checks that this script was run
 def test_node_without_certificates_has_no_files_and_no_error(tmp_path: Path) -> None:
     certificates = read_certificates(LocalHost("n1"), tmp_path / "none")
     assert certificates.files == {}
@@ -80,12 +84,12 @@ def test_truncated_answer_is_an_error() -> None:
 @pytest.mark.parametrize(
     ("facts", "running", "stale"),
     [
-        # `wanted` is the digest in the unit, and `started` the digest of the running process.
-        ("MainPID=12\nwanted=aa\nstarted=aa", True, False),
-        ("MainPID=12\nwanted=aa\nstarted=bb", True, True),
-        ("MainPID=12\nwanted=aa", True, False),
-        ("MainPID=0\nwanted=aa", False, False),
-        ("", False, False),
+        # The digest is a hash of etcd's configuration: `wanted` is the unit's, and `started` the running process's.
+        pytest.param("MainPID=12\nwanted=aa\nstarted=aa", True, False, id="the same digest"),
+        pytest.param("MainPID=12\nwanted=aa\nstarted=bb", True, True, id="another digest"),
+        pytest.param("MainPID=12\nwanted=aa", True, False, id="the digest of the process is unknown"),
+        pytest.param("MainPID=0\nwanted=aa", False, False, id="stopped"),
+        pytest.param("", False, False, id="no facts"),
     ],
 )
 def test_process_is_stale_only_if_its_digest_differs_from_the_unit(
@@ -99,9 +103,9 @@ def test_process_is_stale_only_if_its_digest_differs_from_the_unit(
     "output",
     [
         "",
-        "@@stat\nx.crt|zz|root|root\nx.crt\n|||\n",
-        "@@stat\nx.crt|644|root|root\n@@certificates\nx.crt|!!\n",
-        "@@facts\nclock=١\nclock=nan\n=\n",
+        "@@stat\nx.crt|zz|root|root\nx.crt\n|||\n",  # an invalid mode, and missing fields
+        "@@stat\nx.crt|644|root|root\n@@certificates\nx.crt|!!\n",  # not base64
+        "@@facts\nclock=١\nclock=nan\n=\n",  # clocks that are no plain numbers
     ],
 )
 def test_garbage_answer_gives_no_certificates_and_no_crash(output: str) -> None:

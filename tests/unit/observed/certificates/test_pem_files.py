@@ -1,4 +1,9 @@
-"""A PEM file that Go can read is never reported as broken. One that no parser can read always is."""
+"""A PEM file that Go can read is never reported as broken. One that no parser can read always is.
+
+etcd is written in Go, which accepts more than our library does. A file that only Go can parse is *unknown*: it has
+`pem`, which TLS can use, but no parsed `leaves`. `dated` has the certificates whose subject and dates could still be
+read.
+"""
 
 from __future__ import annotations
 
@@ -31,16 +36,21 @@ def test_white_space_and_other_text_are_ignored(spelling):
 
 
 def test_an_extension_that_is_not_der_makes_the_file_unknown_and_leaves_it_usable():
+    """The extension writes `CA:FALSE` explicitly, although DER must omit a default value."""
     file = read_certificate_file(
         Certificate("peer", CA, key=LEAF.key, extensions=(EXPLICIT_CA_FALSE,)).pem() + CA.pem()
     )
     assert (file.is_unknown, file.leaves) == (True, ())
     assert [leaf.subject for leaf in file.dated] == ["peer", "the CA"]
     assert (file.has_key(LEAF.key), file.has_key(CA.key)) == (True, False)
-    assert unverified_context(file.with_key(LEAF.key))
+    assert unverified_context(file.with_key(LEAF.key))  # OpenSSL can load the file
 
 
-@pytest.mark.parametrize("cut", [40, 65, 1000], ids=["not base64", "a line less", "no end"])
+# `cut` is the number of bytes that are removed from the middle of the file.
+@pytest.mark.parametrize(
+    "cut",
+    [pytest.param(40, id="not base64"), pytest.param(65, id="a line less"), pytest.param(1000, id="no end")],
+)
 def test_a_garbled_file_has_no_certificate(cut):
     pem = LEAF.pem()
     file = read_certificate_file(pem[:93] + pem[93 + cut :])  # 93 bytes: the BEGIN line and one line of 65

@@ -1,4 +1,11 @@
-"""Every verdict on certificates: its cause, its text and its advice."""
+"""Every verdict on certificates: its cause, its text and its advice.
+
+A *survey* is all that the task `certs` has seen: the local store (its `generation`), and the files and ports of each
+node. `judge` makes one row for each certificate in each *place*: "laptop" (the store), "disk", or "wire:PORT" (what the
+port serves). `BORN` is the time at which all certificates were issued. `judged_rows` maps (node, role, place) to the
+row, with the node "-" for a CA in the store. `fault_text` writes a fault as `VERDICT: SYMPTOM → FIX`. `issue_leaf` and
+`with_leaf` concern n1 by default.
+"""
 
 from __future__ import annotations
 
@@ -42,6 +49,7 @@ def test_healthy_cluster_has_no_faults() -> None:
     assert len([row for row in rows if not row.authority]) == 9 + 9 + 6
     assert {row.role for row in rows if row.signs} == {"client CA", "peer CA"}
     assert {row.days for row in rows if not row.authority} == {365}
+    # The CAs come first.
     assert [row.authority for row in rows] == sorted((row.authority for row in rows), reverse=True)
 
 
@@ -50,6 +58,7 @@ def test_healthy_cluster_has_no_faults() -> None:
 
 @pytest.mark.parametrize(
     # A leaf lasts 365 days. `days` is its age, and `within` the operator's limit for the days that are left.
+    # Without that limit, a leaf is expiring at 250 days, but not yet at 200.
     ("days", "within", "verdict"),
     [
         (200, None, "ok"),
@@ -77,15 +86,17 @@ def test_a_ca_is_due_when_its_leaves_would_be_cut_short() -> None:
     assert not any(row.faults for row in judge(healthy_certificates(now=BORN + 200 * DAY)))
 
     late = BORN + 3300 * DAY  # the CA has 350 days left, and no leaf outlasts it
+    # n1 gets a new leaf at that time. It asks for 900 days, and gets the CA's 350.
     leaf = issue_leaf(Kind.SERVER, at=late, days=900)
-    young = with_leaf(healthy_certificates(with_stored_leaf(Kind.SERVER, leaf), late), Kind.SERVER, leaf)
-    row = judged_rows(young)["n1", "server", "disk"]
+    fresh_leaf = with_leaf(healthy_certificates(with_stored_leaf(Kind.SERVER, leaf), late), Kind.SERVER, leaf)
+    row = judged_rows(fresh_leaf)["n1", "server", "disk"]
     assert str(row.verdict) == "ok"
 
-    ending = judged_rows(replace(young, now=late + 250 * DAY))
+    # 250 days later the leaf is expiring too, and only a new CA helps.
+    ending = judged_rows(replace(fresh_leaf, now=late + 250 * DAY))
     assert fault_text(ending["n1", "server", "disk"]).endswith("in 100 days → `rotate-certs --ca`")
     assert fault_text(ending["-", "client CA", "laptop"]).endswith("→ `rotate-certs --ca`")
-    assert fault_text(judged_rows(young)["n1", "client CA", "disk"]).startswith("expiring")
+    assert fault_text(judged_rows(fresh_leaf)["n1", "client CA", "disk"]).startswith("expiring")
 
 
 def test_lagging_node_clock_makes_certificates_not_yet_valid_there() -> None:
@@ -141,9 +152,12 @@ def test_missing_names_are_reported_and_extra_names_ignored() -> None:
         == "wrong names: it lacks new.example → `rotate-certs`"
     )
 
-    nameless = replace(CLUSTER.nodes[0], address=None, interface="eth0")
-    unknown = replace(healthy_certificates(), cluster=replace(CLUSTER, nodes=(nameless, *CLUSTER.nodes[1:])))
-    assert bad_verdicts(unknown) == {}, "an address that is not known cannot be missed"
+    # The inventory names an interface, whose address was not looked up.
+    by_interface = replace(CLUSTER.nodes[0], address=None, interface="eth0")
+    unknown = replace(
+        healthy_certificates(), cluster=replace(CLUSTER, nodes=(by_interface, *CLUSTER.nodes[1:]))
+    )
+    assert bad_verdicts(unknown) == {}, "an unknown address is not reported as missing"
 
 
 def test_peer_certificate_without_client_usage_is_reported() -> None:
@@ -162,6 +176,7 @@ def test_untrusted_issuer_is_reported() -> None:
 
 
 def test_leaf_of_the_previous_ca_gets_advice_to_rotate() -> None:
+    """The store has a new client CA, and its bundle trusts both. The leaves are still those of the old one."""
     stored = generation()
     new = replace(stored.authorities, client=OTHER_CA)
     both = stored.ca_bundle + OTHER_CA.certificate
@@ -272,6 +287,7 @@ def test_faults_are_sorted_by_severity() -> None:
 
 
 def application(name: str, credential: Credential) -> Issued:
+    """Return the record of a certificate that `certs.issue` has issued for an application."""
     pem = credential.certificate_pem
     return Issued(
         number="",
@@ -296,6 +312,7 @@ def test_application_certificates_are_judged_by_dates_and_current_ca() -> None:
     # A certificate of a former CA is still listed, but its expiry does not matter.
     assert (old.verdict, old.is_withdrawn, old.failing(4000 * DAY)) == (Validity.RETIRED, True, False)
 
+    # Once the former CA's certificate has expired, it is no longer listed.
     ended = judged_rows(replace(survey, now=BORN + 4000 * DAY))
     assert ("billing", "application", "laptop") in ended
     assert ("old", "application", "laptop") not in ended
@@ -311,6 +328,7 @@ def test_report_gives_the_first_expiry_and_the_failing_rows() -> None:
     report = CertReport("demo", survey.now, judge(survey))
     assert report.first_to_expire
     assert (report.first_to_expire.role, report.first_to_expire.days) == ("server", 365 - 300)
+    # `failing(span)` lists the rows that are broken or expire within that span. The leaves have 65 days left.
     assert report.failing(64 * DAY) == ()
     assert len(report.failing(65 * DAY)) == 24  # all leaves in all places
     assert report.verdict is Validity.EXPIRING
@@ -318,4 +336,4 @@ def test_report_gives_the_first_expiry_and_the_failing_rows() -> None:
 
     broken = judge(with_files(survey, "n1", {"server.crt": None}))
     assert len(CertReport("demo", survey.now, broken).failing(timedelta())) == 1
-    assert not CertReport("demo", survey.now, ()).deployed
+    assert not CertReport("demo", survey.now, ()).deployed  # a report without rows

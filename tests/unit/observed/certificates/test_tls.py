@@ -1,4 +1,9 @@
-"""Handshakes over a tunnel, with real certificates on both ends."""
+"""Handshakes over a tunnel, with real certificates on both ends.
+
+`contexts` builds TLS contexts from a store of certificates. For the port "client" or "peer", a node has one to `serve`
+it and one to `dial` it. `connect_tls(server, client, address)` connects the two, and the client expects a certificate
+for that address.
+"""
 
 from __future__ import annotations
 
@@ -41,6 +46,7 @@ def test_the_right_certificates_shake_hands(kind: str) -> None:
 
 
 def test_probe_server_answers_a_write_with_503() -> None:
+    """`answer` is the stand-in for etcd on a port under test. A real client must not think that it has stored a write."""
     ours, theirs = (SshTunnel(end) for end in socket.socketpair())
     serve = (theirs, ROLES["n1"].serve["client"], 5)
     threading.Thread(target=answer, args=serve, daemon=True).start()
@@ -64,6 +70,7 @@ def test_the_client_certificate_does_not_open_the_peer_port() -> None:
 def test_another_clusters_client_is_rejected() -> None:
     """In TLS 1.3, the client learns of the rejection only after its own handshake is done."""
     other = Store(Path("/elsewhere")).prepare(cluster(), NOW)
+    # A client with another cluster's certificate. It does not check the server, so only the server can reject.
     loose = contexts(other, ["n2"])["n2"].dial["peer"]
     loose.check_hostname = False
     loose.verify_mode = ssl.CERT_NONE
@@ -72,14 +79,16 @@ def test_another_clusters_client_is_rejected() -> None:
 
 
 def with_subject_of_ca(stored, slot, signer):
-    """Reissue a leaf with its CA's subject. As Go does in that case, leave out the authority key identifier."""
+    """Reissue a leaf with its CA's subject. As Go does in that case, leave out the authority key identifier.
+
+    `slot` is the leaf's node and kind. The result looks self-signed, because its subject and issuer are equal.
+    """
     old = stored.leaves[slot].certificate
     name = stored.authorities.client.parsed.subject
     names = old.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     dates = old.not_valid_before_utc, old.not_valid_after_utc
-    builder = x509.CertificateBuilder(name, name, old.public_key(), 1, *dates).add_extension(
-        names, critical=False
-    )
+    builder = x509.CertificateBuilder(name, name, old.public_key(), 1, *dates)  # 1: the serial number
+    builder = builder.add_extension(names, critical=False)
     pem = chain.pem([builder.sign(load_key(signer.key), hashes.SHA256())])
     own = replace(stored.credentials[slot], certificate_pem=pem)
     return replace(
@@ -91,6 +100,7 @@ def test_a_certificate_with_the_subject_of_its_ca_is_accepted_for_its_own_addres
     stored = certificates()
     stored = with_subject_of_ca(stored, ("n1", Kind.SERVER), stored.authorities.client)
     roles = contexts(stored, ["n1", "n2"])
+    # A node with renewed certificates must accept that server certificate too.
     planned = contexts(renew_leaves(stored, cluster(), NOW, Due(force=True)), ["n2"])
     for dialling in (roles["n2"], planned["n2"]):
         connect_tls(roles["n1"].serve["client"], dialling.dial["client"], N1_ADDRESS)
@@ -125,6 +135,7 @@ def test_closed_connection_fails_the_handshake() -> None:
 def test_no_key_files_are_left_on_disk(memory: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     if memory and not hasattr(os, "memfd_create"):
         pytest.skip("this build of Python has no files in memory")
+    # With files in memory, the temporary folder does not even exist, so any use of it would fail.
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path / "none" if memory else tmp_path))
     if not memory:
         monkeypatch.delattr("os.memfd_create", raising=False)

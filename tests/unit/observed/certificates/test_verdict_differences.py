@@ -1,4 +1,11 @@
-"""What `certs` reports if certificates differ between places, from the inventory, or from their keys."""
+"""What `certs` reports if certificates differ between places, from the inventory, or from their keys.
+
+A *survey* is all that the task `certs` has seen: the local store (its `generation`), and the files and ports of each
+node. `judge` makes one row for each certificate in each *place*: "laptop" (the store), "disk", or "wire:PORT" (what the
+port serves). `BORN` is the time at which all certificates were issued. `judged_rows` maps (node, role, place) to the
+row, with the node "-" for a CA in the store. `fault_text` writes a fault as `VERDICT: SYMPTOM → FIX`. `issue_leaf` and
+`with_leaf` concern n1 by default.
+"""
 
 from __future__ import annotations
 
@@ -43,6 +50,7 @@ def test_newer_certificate_on_a_node_suggests_an_outdated_store() -> None:
 
 
 def test_all_advice_asks_for_the_newer_store_if_a_node_is_ahead() -> None:
+    """n1 has a newer certificate, and n2 lacks a file. Even n2's advice must first warn that the store may be old."""
     survey = with_leaf(
         healthy_certificates(now=BORN + 60 * DAY), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 30 * DAY)
     )
@@ -72,11 +80,8 @@ def test_mismatched_key_on_a_node_is_reported() -> None:
     """The certificate is the store's, but the key is not, so etcd fails at each handshake."""
     key = pki_file(issue_leaf(Kind.SERVER).key_pem)
     survey = with_files(healthy_certificates(), "n1", {"server.key": key})
-    survey = with_node(
-        survey,
-        "n1",
-        wire=replace(survey.nodes["n1"].wire or Wire(Served(), Served()), client=Served(error="alert")),
-    )
+    wire = survey.nodes["n1"].wire or Wire(Served(), Served())
+    survey = with_node(survey, "n1", wire=replace(wire, client=Served(error="alert")))
     assert bad_verdicts(survey) == {
         ("n1", "server", "disk"): "wrong key",
         ("n1", "server", "wire:2379"): "not seen",
@@ -134,15 +139,17 @@ def test_file_that_is_no_certificate_is_reported_as_unreadable(content: bytes, n
 def test_extra_or_missing_ca_in_a_bundle_is_reported() -> None:
     stored = generation()
     foreign = pki_file(stored.ca_bundle + OTHER_CA.certificate)
-    with_extra = [r for r in judge(with_files(healthy_certificates(), "n2", {"ca.crt": foreign})) if r.faults]
-    assert [(r.node, r.role, str(r.verdict)) for r in with_extra] == [
+    with_extra = [
+        row for row in judge(with_files(healthy_certificates(), "n2", {"ca.crt": foreign})) if row.faults
+    ]
+    assert [(row.node, row.role, str(row.verdict)) for row in with_extra] == [
         ("n2", "client CA", "differs from laptop")
     ]
 
     # The store has a CA that no node has.
     wider = replace(stored, ca_bundle=stored.ca_bundle + OTHER_CA.certificate)
-    with_missing = [r for r in judge(replace(healthy_certificates(), generation=wider)) if r.faults]
-    assert {(r.node, r.role, str(r.verdict)) for r in with_missing} == {
+    with_missing = [row for row in judge(replace(healthy_certificates(), generation=wider)) if row.faults]
+    assert {(row.node, row.role, str(row.verdict)) for row in with_missing} == {
         (n, "client CA", "missing") for n in ("n1", "n2", "n3")
     }
     assert "lacks this CA, which is in the certificate store" in fault_text(with_missing[0])
@@ -150,8 +157,8 @@ def test_extra_or_missing_ca_in_a_bundle_is_reported() -> None:
 
 def test_leaf_in_a_ca_bundle_is_reported_as_wrong_usages() -> None:
     leaf = pki_file(generation().ca_bundle + issue_leaf(Kind.SERVER).certificate_pem)
-    rows = [r for r in judge(with_files(healthy_certificates(), "n2", {"ca.crt": leaf})) if r.faults]
-    assert [str(r.verdict) for r in rows] == ["wrong usages"]
+    rows = [row for row in judge(with_files(healthy_certificates(), "n2", {"ca.crt": leaf})) if row.faults]
+    assert [str(row.verdict) for row in rows] == ["wrong usages"]
 
 
 def test_cas_are_reported_as_not_loaded_if_the_process_is_stale() -> None:
@@ -159,5 +166,6 @@ def test_cas_are_reported_as_not_loaded_if_the_process_is_stale() -> None:
     survey = with_node(healthy_certificates(), "n3", stale=True)  # started with another configuration
     assert bad_verdicts(survey) == {("n3", role, "disk"): "not loaded" for role in ("client CA", "peer CA")}
 
+    # A stopped member loads the files at its next start.
     stopped = with_node(survey, "n3", running=False, wire=None)
     assert bad_verdicts(stopped).keys().isdisjoint({("n3", "peer CA", "disk")})

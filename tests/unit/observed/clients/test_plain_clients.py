@@ -1,4 +1,9 @@
-"""Clients with and without TLS are distinguished by their packets. An unknown client counts as plain."""
+"""Clients with and without TLS are distinguished by their packets. An unknown client counts as plain.
+
+A script watches the client port for a while. It prints the sockets (from `ss`) `@@before` and `@@after`, and between
+them `@@packets`, as lines `tls|plain SERVER CLIENT`. A connection that is open throughout and sends nothing is
+*silent*. etcd's process ID is 7.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +11,8 @@ import pytest
 
 from etcdctl_remote.observed.clients.plain_clients import plain_clients, read
 
-# Lines of `ss`. In LOCAL, `{}` is the process at the client's end.
+# Lines of `ss`. SERVER is a connection from 10.0.0.9. LOCAL has both ends of one on this host, and `{}` stands for the
+# process at the client's end.
 SERVER = '0 0 [::ffff:10.0.0.1]:2379 [::ffff:10.0.0.9]:5000 users:(("etcd",pid=7,fd=9))'
 LOCAL = '0 0 127.0.0.1:2379 127.0.0.1:6000 users:(("etcd",pid=7,fd=9))\n0 0 127.0.0.1:6000 127.0.0.1:2379 users:(({}))'
 
@@ -19,24 +25,30 @@ def plain_clients_in(output, **options):
 @pytest.mark.parametrize(
     ("packets", "sockets", "expected"),
     [
-        ("plain 10.0.0.1:2379 10.0.0.9:5000", SERVER, ["10.0.0.9"]),
-        ("plain fd00::1:2379 fd00::9:5000", "", ["fd00::9"]),
-        ("tls 10.0.0.1:2379 10.0.0.9:5000\nplain 10.0.0.1:2379 10.0.0.9:5000", SERVER, []),
-        ("tls 10.0.0.1:2379 10.0.0.8:5001", SERVER, ["10.0.0.9 (silent, so perhaps TLS)"]),
-        ("plain 127.0.0.1:2379 127.0.0.1:6000", LOCAL.format('"etcd",pid=7,fd=3'), []),
-        ("", LOCAL.format('"sshd",pid=8,fd=3'), []),
-        ("plain 127.0.0.1:2379 127.0.0.1:6000", LOCAL.format('"patroni",pid=77,fd=3'), ["127.0.0.1"]),
-        ("plain x y\n\x1b[2J", "0 0 a b", []),
-    ],
-    ids=[
-        "plain",
-        "short-lived",
-        "long TLS record",
-        "silent",
-        "etcd itself",
-        "ours",
-        "local client",
-        "garbage",
+        pytest.param("plain 10.0.0.1:2379 10.0.0.9:5000", SERVER, ["10.0.0.9"], id="plain"),
+        pytest.param("plain fd00::1:2379 fd00::9:5000", "", ["fd00::9"], id="short-lived"),
+        # The later packets of a long TLS record have no TLS header.
+        pytest.param(
+            "tls 10.0.0.1:2379 10.0.0.9:5000\nplain 10.0.0.1:2379 10.0.0.9:5000",
+            SERVER,
+            [],
+            id="long TLS record",
+        ),
+        pytest.param(
+            "tls 10.0.0.1:2379 10.0.0.8:5001", SERVER, ["10.0.0.9 (silent, so perhaps TLS)"], id="silent"
+        ),
+        pytest.param(
+            "plain 127.0.0.1:2379 127.0.0.1:6000", LOCAL.format('"etcd",pid=7,fd=3'), [], id="etcd itself"
+        ),
+        # Our own connections arrive through sshd.
+        pytest.param("", LOCAL.format('"sshd",pid=8,fd=3'), [], id="ours"),
+        pytest.param(
+            "plain 127.0.0.1:2379 127.0.0.1:6000",
+            LOCAL.format('"patroni",pid=77,fd=3'),
+            ["127.0.0.1"],
+            id="local client",
+        ),
+        pytest.param("plain x y\n\x1b[2J", "0 0 a b", [], id="garbage"),
     ],
 )
 def test_a_client_is_named_unless_it_is_seen_to_use_tls(packets, sockets, expected):
@@ -45,6 +57,7 @@ def test_a_client_is_named_unless_it_is_seen_to_use_tls(packets, sockets, expect
 
 @pytest.mark.parametrize("edge", ["before", "after"])
 def test_a_connection_at_the_edge_of_the_watch_is_not_called_silent(edge):
+    """It was open only before or only after the watch, so it may have had no time to send."""
     assert plain_clients_in(f"@@{edge}\n{LOCAL.format('')}\n") == []
 
 
@@ -54,7 +67,7 @@ def test_a_listener_that_stays_plain_is_not_watched():
 
 
 def test_a_watch_is_taken_to_use_tls_if_its_address_does_so_on_any_member():
-    """Patroni's watch sends nothing after its request."""
+    """Here a watch is etcd's: Patroni keeps one open, and sends nothing on it after its request."""
     clients = {"n1": {("10.0.0.9", "silent")}, "n2": {("10.0.0.9", "tls")}}
     assert plain_clients(clients) == {}
     assert plain_clients(clients | {"n3": {("10.0.0.9", "plain")}}) == {"n3": ["10.0.0.9"]}

@@ -1,4 +1,8 @@
-"""Whether a port accepts a certificate: it may answer, refuse, or stay silent."""
+"""Whether a port accepts a certificate: it may answer, refuse, or stay silent.
+
+`probe` connects with a client certificate and sends a request. Its `accepted` is True, False, or None if the result is
+inconclusive. The port is a thread with real TLS, and a `Behave` function says what it does after the handshake.
+"""
 
 from __future__ import annotations
 
@@ -60,6 +64,7 @@ class Port:
 
 
 def probe_port(behave: Behave | None, protocol: Protocol = "http/1.1", kind: str = "client") -> Acceptance:
+    """Probe with n1's client certificate. `kind` selects the server's certificate and CA: client or peer."""
     host: Any = Port(behave, kind)
     return probe(host, "10.0.0.1", 2379, STORED.credential("n1", Kind.CLIENT), protocol)
 
@@ -88,7 +93,7 @@ def test_a_close_after_the_handshake_is_a_refusal(protocol: Protocol) -> None:
 
 
 def test_an_alert_is_a_refusal() -> None:
-    """The peer port does not trust the CA for clients."""
+    """The peer port does not trust the client CA, so it sends a TLS alert before it could answer."""
     assert probe_port(answers_with(b"HTTP/1.1 200 OK\r\n\r\n"), kind="peer").accepted is False
 
 

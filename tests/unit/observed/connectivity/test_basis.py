@@ -1,6 +1,11 @@
 """The `Basis` of each cause. Only a failed attempt or a certain fact may refuse a task.
 
 An objection to a file is dropped if linked members have started with that file.
+
+A *cause* explains why members cannot connect. Its basis is SEEN (an attempt failed), CERTAIN (we read a decisive fact)
+or INFERRED (only our model of etcd says so). An *objection* is a fault that we find in a file, and members are *linked*
+while they have open connections to their peers. `Cluster` builds the evidence of three working members, and its methods
+break it.
 """
 
 from __future__ import annotations
@@ -34,6 +39,7 @@ def cluster():
 
 
 def peer_cause_bases(cluster):
+    """Return the bases of all causes that concern the peer port. An empty set means that nothing is reported."""
     return {cause.basis for cause in find_causes(cluster.evidence()) if cause.side is Port.PEER}
 
 
@@ -43,6 +49,7 @@ def touch(cluster, node, path):
 
 
 def edit_config(cluster):
+    """Give n2 a configuration file that has changed since its start."""
     cluster.change("n2", setup=replace(cluster.members["n2"].setup, config_file="/etcd.yaml"))
     touch(cluster, "n2", "/etcd.yaml")
 
@@ -52,6 +59,7 @@ def lose_links(cluster, node):
 
 
 def list_n2_at(cluster, *urls):
+    """Give n2 these peer URLs in the member list of every member."""
     for node in NAMES:
         cluster.change(node, member_list=(LIST[0], replace(LIST[1], peer_urls=urls), LIST[2]))
 
@@ -88,7 +96,7 @@ def test_an_objection_is_dropped_only_while_both_sides_are_linked_with_the_same_
 
 
 def test_a_key_that_we_cannot_read_counts_only_if_it_has_changed(cluster):
-    cluster.change("n2", key_fits={"peer-key-file": None})
+    cluster.change("n2", key_fits={"peer-key-file": None})  # None: the key is unusable
     assert peer_cause_bases(cluster) == set()
     touch(cluster, "n2", "/peer.key")
     assert peer_cause_bases(cluster) == {Basis.CERTAIN}
@@ -100,7 +108,7 @@ def test_a_certificate_that_has_expired_since_is_still_judged(cluster):
 
 
 def test_a_failed_attempt_counts_although_the_members_are_linked(cluster):
-    cluster.replies["n1", "n2", Port.PEER] = Reach.TIMEOUT
+    cluster.replies["n1", "n2", Port.PEER] = Reach.TIMEOUT  # n1's attempt to reach n2's peer port
     assert peer_cause_bases(cluster) == {Basis.SEEN}
 
 
@@ -112,6 +120,7 @@ def test_a_changed_file_that_we_cannot_parse_is_not_judged(cluster):
 
 
 def test_a_missing_setting_for_the_ca_is_an_inference_until_a_connection_is_rejected(cluster):
+    """Without a CA file, n2 trusts the system's CAs, and those do not include ours."""
     cluster.set_flag("n2", "peer-trusted-ca-file", None)
     cluster.set_flag("n2", "peer-client-cert-auth", "true")
     cluster.put_certificates("n2", "/etc/ssl/certs/ca-certificates.crt", issue("a public CA"))
@@ -124,6 +133,7 @@ def test_a_missing_setting_for_the_ca_is_an_inference_until_a_connection_is_reje
 
 def test_a_renewed_certificate_for_one_of_two_peer_urls_is_an_inference(cluster):
     list_n2_at(cluster, "https://10.0.0.12:2380", "https://two.test:2380")
+    # The second name resolves to n2's address too, but n2's certificate lacks it.
     cluster.routes |= {(node, "two.test"): IpRoute(as_address("10.0.0.12")) for node in NAMES}
     touch(cluster, "n2", "/peer.pem")
     assert peer_cause_bases(cluster) == {Basis.INFERRED}
@@ -131,6 +141,7 @@ def test_a_renewed_certificate_for_one_of_two_peer_urls_is_an_inference(cluster)
 
 def test_an_address_that_is_not_tried_is_judged_by_the_members_links(cluster):
     list_n2_at(cluster, "http://two.test:2380")
+    # The name resolves to an address that is no node's, so we do not connect to it.
     cluster.routes |= {(node, "two.test"): IpRoute(as_address("10.9.9.9")) for node in NAMES}
     assert peer_cause_bases(cluster) == set()
     lose_links(cluster, "n2")

@@ -1,4 +1,9 @@
-"""New leaf certificates are validated before they are installed, also against their node's clock."""
+"""New leaf certificates are validated before they are installed, also against their node's clock.
+
+A *deployment* is a simulated cluster of n1 to n3 with its certificate store. A *generation* is the whole set of
+certificates in the store, and a *leaf* is one that is not a CA. Each node has three leaves: server, peer and client.
+Every call of `make_deployment` creates new CAs.
+"""
 
 from __future__ import annotations
 
@@ -104,6 +109,7 @@ def test_validity_is_checked_against_the_nodes_clock(
         deployment, deployment.stored_certificates, state_with_clock(deployment, "n2", ahead)
     )
     assert set(faults) == {"n2"}
+    # n2's fault has one part for each leaf: `server: …; peer: …; client: …`.
     assert [part.partition(": ")[0] for part in faults["n2"].split("; ")] == ["server", "peer", "client"]
     assert all(
         f": {message}" in part and "but the host's clock shows 20" in part
@@ -121,7 +127,7 @@ def test_leaf_of_a_ca_outside_the_bundle_is_detected(make_deployment: Deployment
         "n3": "client: the certificate is not signed by a CA in the bundle"
     }
 
-    # The peers have a CA of their own.
+    # The peers have a CA of their own, so a node's peer certificate cannot be its server certificate.
     peer = with_leaf(
         deployment.stored_certificates,
         "n3",
@@ -145,6 +151,7 @@ def test_one_refusal_lists_the_invalid_certificates_of_all_nodes(make_deployment
         refuse_invalid_leaves(DesiredState(deployment.cluster, wrong, {}), deployment.world.observe({}))
     assert set(caught.value.hosts) == {"n1", "n3"}
 
+    # With `nodes`, only those are checked.
     with pytest.raises(Refused) as caught:
         refuse_invalid_leaves(
             DesiredState(deployment.cluster, wrong, {}), deployment.world.observe({}), nodes=("n1", "n2")

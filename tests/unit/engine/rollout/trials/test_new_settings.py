@@ -1,4 +1,8 @@
-"""Which hosts run a trial start of new settings."""
+"""Which hosts run a trial start of new settings.
+
+In a *trial start*, a temporary etcd shows that it accepts the new settings, before any member is touched. A
+`CannedHost` runs nothing, and records the commands in `asked`.
+"""
 
 from __future__ import annotations
 
@@ -25,11 +29,12 @@ def test_trial_start_skips_a_host_without_the_etcd_user(make_deployment: Callabl
     canned_hosts = [CannedHost(name) for name in hosts]
     assert str(deployment.cluster.version) == "3.6.14"
     refuse_unstartable(fake_session(*canned_hosts), desired, replace(state, hosts=hosts), ["n2", "n3"])
+    # n2 tries its own settings. Those of n3 are tried on n1, the first host that has the user.
     assert {host.name: len(host.asked) for host in canned_hosts} == {"n1": 1, "n2": 1, "n3": 0}
 
 
 def test_trial_unit_tolerates_directories_not_yet_created(make_deployment: Callable[..., Deployment]) -> None:
-    """As in `restore`, the unit is tried before its directories exist. A mistyped directory is still found."""
+    """`restore` tries the unit before our directories exist, so those are optional. A mistyped one stays required."""
     deployment = make_deployment()
     cluster = replace(deployment.cluster, service={"ReadOnlyPaths": ("/etc/etcd /srv/mistyped",)})
     desired = DesiredState(cluster, deployment.session().certs.prepare(), {})
@@ -45,6 +50,7 @@ def test_trial_start_does_not_write_to_a_data_directory_owned_by_root(
     deployment = make_deployment()
     desired = DesiredState(deployment.cluster, deployment.session().certs.prepare(), {})
     state = deployment.world.observe({})
+    # `writes` lists the paths that the trial must be able to write to. A directory ends in `/.`.
     assert "/var/lib/etcd/." in next(trial_starts(desired, state, ["n1"])).writes
 
     paths = {**state.hosts["n1"].paths, "/var/lib/etcd": PathState("directory", 0o755, "root", "root")}

@@ -1,4 +1,10 @@
-"""A member counts as cut off only if it kept running, does not answer, and the peer ports are closed."""
+"""A member counts as cut off only if it kept running, does not answer, and the peer ports are closed.
+
+`closed_port_refusal` compares the states `before` and `after` the ports were probed. A port is also closed while its
+member restarts, and that is no firewall.
+`refuse_unreachable_peers` tests, before a plan restarts a serving member, that it could connect to its peers again. The
+`Basis` of a problem says how we know of it: SEEN and CERTAIN refuse, and INFERRED only warns.
+"""
 
 from __future__ import annotations
 
@@ -75,8 +81,12 @@ def test_partitioned_member_is_refused_with_the_blocked_ports(active: str) -> No
 
 @pytest.mark.parametrize(
     "after",
-    [silent_host(pid=6), silent_host(pid=0), silent_host("deactivating"), None],
-    ids=["restarted", "gone", "being stopped", "serves by now"],
+    [
+        pytest.param(silent_host(pid=6), id="restarted"),
+        pytest.param(silent_host(pid=0), id="gone"),
+        pytest.param(silent_host("deactivating"), id="being stopped"),
+        pytest.param(None, id="serves by now"),
+    ],
 )
 def test_port_closed_by_a_restart_is_not_taken_for_a_firewall(after: HostState | None) -> None:
     state_after = cluster(after) if after else cluster()
@@ -91,7 +101,7 @@ def test_no_links_are_probed_while_all_running_members_are_healthy() -> None:
 
 
 def session_with_cause(monkeypatch, basis):
-    """Let the test of the connections find one cause, and return a session with the list of its warnings."""
+    """Make every test of connections find n1's peer port closed. Return a session, and the list of its warnings."""
     symptom = Coded("no-peer-link", "port 2380 of n1 is closed")
     cause = ConnectionCause("n1", "port", symptom, "open it", basis, victims=frozenset({"n1"}))
     monkeypatch.setattr(connectivity, "follow_connections", lambda *_, sides: Connectivity(causes=(cause,)))
@@ -116,6 +126,7 @@ def test_every_step_that_stops_a_member_to_start_it_again_is_tested(monkeypatch,
 
 
 def test_a_member_that_could_not_be_asked_is_tested_too(monkeypatch):
+    """A member that does not serve is not tested. One that we could not ask (`unasked`) may serve, so it is."""
     session, _ = session_with_cause(monkeypatch, Basis.CERTAIN)
     refuse_unreachable_peers(session, cluster(silent_host()), plan_of(RestartEtcd("n1")))
     with pytest.raises(Refused, match="would not be able to reconnect"):
