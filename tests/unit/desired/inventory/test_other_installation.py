@@ -45,7 +45,7 @@ def test_advised_init_writes_a_managed_inventory_with_the_logins_of_the_attached
 
     assert run(*shlex.split(init), folder=tmp_path).returncode == 0
     written = reader.load(tmp_path / "pg-new-2.yaml")
-    # Only a managed inventory gives its nodes our default settings, so those are not compared.
+    # `init` writes the newest version, whose default settings are spelled differently, so those are not compared.
     assert [replace(node, settings={}) for node in written.nodes] == [
         replace(node, settings={}) for node in attached.nodes
     ]
