@@ -33,7 +33,7 @@ def documents() -> tuple[Path, ...]:
         check=False,
     )
     names = [name for name in git_files.stdout.split("\0") if name]
-    paths = [ROOT / name for name in names] or [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")]
+    paths = [ROOT / name for name in names] or [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")]  # without git
     return tuple(sorted(path for path in paths if path.is_file()))
 
 
@@ -86,7 +86,7 @@ def flags(task):
 
 @pytest.mark.parametrize(("subject", "tasks"), GROUPS.items())
 def test_a_subject_has_one_table_with_the_tasks_of_its_help(subject, tasks):
-    section = manual("tasks.md").split(f"\n## {subject}\n")[1].split("\n#")[0]
+    section = manual("tasks.md").split(f"\n## {subject}\n")[1].split("\n#")[0]  # up to the next heading
     assert tuple(re.findall(r"^\| `([^`]+)` \|", section, re.M)) == tasks
 
 
@@ -94,12 +94,14 @@ def test_a_subject_has_one_table_with_the_tasks_of_its_help(subject, tasks):
 def test_a_row_has_the_flags_of_its_task(task):
     # A row is | `task` | purpose | flags |, and a cell may contain an escaped bar.
     (cell,) = re.findall(rf"^\| `{re.escape(task)}` \|.*?[^\\]\|(.*)\|$", manual("tasks.md"), re.M)
+    # The manual's shorthand.
     cell = cell.replace("plan flags", "`--confirm` `-y` `-n` `--diff` `--no-canary`")
 
     named = set(re.findall(r"`(--?[a-z][\w-]*)", cell))
     accepted, context = flags(task)
     assert named <= accepted
 
+    # `inverse_flags` maps `--no-x` to `--x`.
     documented = {context.flags[context.inverse_flags.get(flag, flag)].name for flag in named}
     # A row may leave out only these common flags.
     assert {argument.name for argument in context.flags.values()} - documented <= {
@@ -113,9 +115,11 @@ def commands(text):
     """Yield the task and the rest of each command in code; a code span may omit the program's name."""
     blocks = "".join(re.findall(r"^ *```.*?^ *```", text, re.M | re.S))
     spans = re.findall(r"`([^`\n]+)`", text)
+    # `etcdctl ...` in a span means etcd's own program.
     short = [f"etcdctl-remote {span}" for span in spans if span.split()[0] in OWN_NAMES.keys() - {"etcdctl"}]
     for line in (*blocks.splitlines(), *spans, *short):
         unquoted = re.sub(r"""(["']).*?\1""", "", line)
+        # The program's name, unless it ends a path; the task; and the rest, up to a comment or a shell operator.
         yield from re.findall(r"(?<![\w/.-])etcdctl-remote ([a-z][\w.-]*)([^#|>&;]*)", unquoted)
 
 
@@ -167,14 +171,15 @@ def test_symptoms_quote_what_the_program_prints():
     """An operator searches the page for the words on the screen; … stands for what varies."""
     sources = (path.read_text("utf-8") for path in (ROOT / "etcdctl_remote").rglob("*.py"))
     printed = "\n".join(text for source in sources for _, text in strings(source))
+    # Each section has a paragraph that begins with "**You see**", and quotes messages in backticks.
     symptoms = manual("troubleshooting.md").split("\n## ")[1:]
     descriptions = [
         " ".join(re.search(r"\*\*You see\*\*(.+?)\n\n", section, re.S)[1].split()) for section in symptoms
     ]
     quoted = [
         part.strip()
-        for section in descriptions
-        for code in re.findall("`(.+?)`", section)
+        for description in descriptions
+        for code in re.findall("`(.+?)`", description)
         for part in code.split("…")
     ]
     assert len(quoted) > len(symptoms)
@@ -187,9 +192,8 @@ def test_headings_that_messages_name_exist():
     named = re.findall(r"""(?:troubleshooting\.md["']\)|_PAGE)}, "([^"]+)\"""", sources)
     assert len(named) >= 4
     assert set(named) <= set(re.findall(r"^## (.+)$", manual("troubleshooting.md"), re.M))
-    assert [
-        name for name in re.findall(r"""page\(["'](.+?)["']""", sources) if not (ROOT / name).is_file()
-    ] == []
+    pages = re.findall(r"""page\(["'](.+?)["']""", sources)  # the PATH of each `page("PATH")`
+    assert [name for name in pages if not (ROOT / name).is_file()] == []
 
 
 @pytest.mark.parametrize("path", documents(), ids=lambda path: str(path.relative_to(ROOT)))

@@ -1,4 +1,7 @@
-"""Errors name the host, the fault and the remedy. Several are merged into one without losing any."""
+"""Errors name the host, the fault and the remedy. Several are merged into one without losing any.
+
+`gather(errors_by_host, doing)` does the merging. `by_host` has an error's text for each host, without the host's name.
+"""
 
 from __future__ import annotations
 
@@ -82,12 +85,12 @@ def test_hosts_are_copied() -> None:
     ("first", "second"), list(itertools.combinations([kind for rank in RANKS for kind in rank], 2))
 )
 def test_gather_uses_the_most_severe_error_type(first: type[Problem], second: type[Problem]) -> None:
-    # The more severe of their groups.
-    rank = next(rank for rank in RANKS if first in rank or second in rank)
+    more_severe_group = next(group for group in RANKS if first in group or second in group)
+    expected = more_severe_group[0]
     for kinds in ((first, second), (second, first)):
         problem = gather({f"n{i}": kind("x") for i, kind in enumerate(kinds)}, "connect")
-        assert type(problem) is rank[0]
-        assert problem.exit_code == rank[0].exit_code
+        assert type(problem) is expected
+        assert problem.exit_code == expected.exit_code
 
 
 def test_gather_returns_a_single_failure_unwrapped() -> None:
@@ -195,6 +198,7 @@ def test_the_claim_that_nothing_was_changed_can_be_left_out() -> None:
 
 
 def test_running_again_is_advised_once() -> None:
+    # `rerun=True` says that the hint already advises to run again, so `with_rerun` adds nothing.
     late = {name: Refused("late", "run the task again", rerun=True) for name in ("n1", "n2")}
     assert gather(late, "restart").with_rerun("run the same again") == "run the task again"
     assert Failed("full", "free space").with_rerun("run the same again") == "free space; run the same again"

@@ -1,4 +1,7 @@
-"""The help: all tasks, one task, or a page of the manual."""
+"""The help: all tasks, one task, or a page of the manual.
+
+`LOADED` runs the installed program, and `CHECKOUT` runs `invoke` in a checkout. `look_up` returns a page's name and text.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,7 @@ def test_the_help_explains_every_task_and_ends_with_the_first_steps(program, wor
     assert (process.returncode, set(namespace.task_names) - set(process.stdout.split())) == (0, set())
     assert max(map(len, lines)) <= 80
     assert all(namespace[name].__doc__.splitlines()[0] in process.stdout for name in namespace.task_names)
-    last_screen = "".join(lines[-23:])
+    last_screen = "".join(lines[-23:])  # 24 lines, with the prompt
     assert "init --cluster demo" in last_screen
 
 
@@ -72,6 +75,7 @@ def test_a_page_wins_over_a_heading(name):
 
 
 @pytest.mark.parametrize(
+    # The words after `help` that an older version printed, and the page that has the subject now.
     ("link", "page"),
     [
         ("tasks the-safety-check", "safety"),
@@ -99,19 +103,20 @@ def test_a_page_fits_keeps_its_commands_whole_and_has_links_that_help_finds(name
     rendered_page = render_markdown(page, topic=name, paint=plain, width=80)
     parts = re.split(r"(?m)^ *```.*\n", page)  # prose and code blocks alternate
     code = {line.strip() for block in parts[1::2] for line in block.splitlines()}
-    lines = {line.lstrip(): len(line) for line in rendered_page.splitlines()}
+    widths = {line.lstrip(): len(line) for line in rendered_page.splitlines()}
 
     # Code blocks and code spans are shown whole.
-    assert code <= set(lines)
+    assert code <= set(widths)
     for span in re.findall(r"`[^`]+`", "".join(parts[::2])):
         assert re.sub(r"\n *", " ", span).replace(r"\|", "|") in rendered_page
 
-    long = [line for line, width in lines.items() if width > 80 and line not in code]
+    long = [line for line, width in widths.items() if width > 80 and line not in code]
     # A line of prose may be too long only if it has no space to break at.
     assert [line for line in long if " " in re.sub(r"^- |`[^`]+`", "", line)] == []
-    assert [
-        link for link in re.findall(r"\(`help ([^`]+)`\)", rendered_page) if not look_up(link.split())
-    ] == []
+
+    # A link is shown as (`help PAGE HEADING`).
+    links = re.findall(r"\(`help ([^`]+)`\)", rendered_page)
+    assert [link for link in links if not look_up(link.split())] == []
 
 
 def test_a_wide_table_becomes_a_list_with_its_headings():

@@ -1,4 +1,8 @@
-"""The scripts of `make lives`, without nodes."""
+"""The scripts of `make lives`, without nodes.
+
+A *life* is a long random test of one cluster. Its *script* has the birth, which is how the cluster begins, and then steps:
+tasks, and mishaps such as a lost disk. A step may leave a change *open*, until a later step `finish` ends it.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,7 @@ def scripts():
 
 def test_every_task_is_a_step_or_a_check_or_excused():
     covered = checks.TASKS.union(*(step.tasks for step in STEPS.values()))
-    # `EXCUSED` has exactly the tasks that are not covered.
+    # `EXCUSED` has exactly the tasks that are not covered, and nothing is covered that is no task.
     assert set(namespace.task_names) ^ covered == set(EXCUSED)
 
 
@@ -31,6 +35,7 @@ def test_ten_seeds_have_every_step_and_repeat_no_pair(scripts):
     lives = [[event.step for event in script.events] for script in scripts]
     # An attached cluster has too few steps to avoid each earlier pair.
     managed = [steps for seed, steps in enumerate(lives) if not is_attached(seed)]
+    # A pair is two steps in a row.
     pairs = [pair for steps in managed for pair in pairwise(steps) if "finish" not in pair]
     assert set().union(*lives) == set(STEPS)
     assert len(set(pairs)) == len(pairs)
@@ -39,6 +44,7 @@ def test_ten_seeds_have_every_step_and_repeat_no_pair(scripts):
 def test_a_shortened_script_that_lacks_a_precondition_is_rejected():
     with pytest.raises(AssertionError, match="undo:a:0 needs: undo"):
         # A script is its initial cluster, then its steps. Nothing has happened that `undo` could undo.
+        # The error spells the step in full, with its default folder `a` and number 0.
         Script.parse("deployed,3.6.18 backup undo")
 
 

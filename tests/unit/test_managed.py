@@ -1,4 +1,7 @@
-"""Procedures ask the installation for the fact that they need, and never whether the cluster is `managed`."""
+"""Procedures ask the installation for the fact that they need, and never whether the cluster is `managed`.
+
+A cluster is `managed` if we installed it, and attached if another tool did. An `Installation` hides the difference.
+"""
 
 import ast
 from pathlib import Path

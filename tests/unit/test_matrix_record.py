@@ -1,4 +1,8 @@
-"""`make matrix MINUTES=N` runs the stalest pieces first, stops in time, and goes on from there."""
+"""`make matrix MINUTES=N` runs the stalest pieces first, stops in time, and goes on from there.
+
+A *piece* is the tests of one module in one group, such as `("nodes", "tests/matrix/test_a.py")`. The *record* has, for each
+piece, the commit at which it last passed, or `NEVER` or `FAILED`, and how many minutes it takes.
+"""
 
 from __future__ import annotations
 
@@ -26,6 +30,7 @@ ROOT = Path(__file__).parents[2]
 
 def test_failed_pieces_come_first_then_new_ones_then_the_oldest():
     commits = ("newest", "old", NEVER, "rebased", FAILED)  # "rebased" is no longer in the history
+    # Each piece is named after its result.
     record = {("nodes", commit): Result(commit) for commit in commits}
     order = [name for _, name in stalest_first(record, ["newest", "old"])]
     assert order == [FAILED, NEVER, "rebased", "old", "newest"]
@@ -46,6 +51,7 @@ def test_the_record_names_only_modules_that_exist():
 
 @pytest.fixture
 def checkout(tmp_path):
+    """A git repository with the test modules a, b and c. b fails, and the record says that a passed at an older commit."""
     folder = tmp_path / "tests/matrix/part"
     folder.mkdir(parents=True)
     for name, assertion in (("a", True), ("b", False), ("c", True)):

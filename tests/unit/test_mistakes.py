@@ -1,4 +1,9 @@
-"""The pure parts of `make matrix PART=mistakes`: which cases a seed draws, and how advice is judged."""
+"""The pure parts of `make matrix PART=mistakes`: which cases a seed draws, and how advice is judged.
+
+That test misconfigures a working cluster, and judges what `status` says. A mistake is named `THING: WAY`, such as
+`cert-file: missing`. A *style* is the place where the settings are kept, such as flags. The *oracle* finds the `Truth` with
+etcdctl. A verdict is a *hit* if the advice names the mistake and its host, or rightly calls the cluster healthy.
+"""
 
 from __future__ import annotations
 
@@ -14,6 +19,7 @@ from tests.matrix.mistakes.verdicts import Hosts, Kind, Verdict, judge, names_th
 
 SETUPS = example_setups()
 MISTAKES = {f"{mistake.thing}: {mistake.way}": mistake for mistake in all_mistakes(SETUPS)}
+# The mistake was made on n2 only.
 N2_CHANGED = Hosts(
     changed_names=frozenset({"n2"}),
     changed_addresses=frozenset({"192.0.2.12"}),
@@ -40,6 +46,7 @@ def make_case(mistake, later=True, hosts=("n2",)):
 
 
 def verdict_kind(mistake_case, truth, state, *lines):
+    """Judge a `status` that reports this state and these lines of advice."""
     status = {"state": state, "advice": lines, "advice_codes": ["unhealthy"] * len(lines)}
     return judge(mistake_case, N2_CHANGED, truth, status).kind
 
@@ -51,7 +58,7 @@ def test_a_seed_draws_the_same_cases_again_and_covers_each_version_in_each_style
     assert describe_cases(5) == describe_cases(5) != describe_cases(6)
     # No mistake is drawn twice.
     assert len({(case.mistake.thing, case.mistake.way) for case in draw_cases(5)}) == 40
-    assert len({(case.version, case.style) for case in draw_cases(5)}) == 12
+    assert len({(case.version, case.style) for case in draw_cases(5)}) == 12  # four versions in three styles
 
 
 def test_every_mistake_changes_its_host_and_names_no_address_outside_the_lab():
@@ -63,10 +70,9 @@ def test_every_mistake_changes_its_host_and_names_no_address_outside_the_lab():
 
 
 def test_copying_a_members_value_changes_only_the_other_members():
-    assert list(make_case("advertise-client-urls: another member's", hosts=MEMBERS).applied(SETUPS)) == [
-        "n2",
-        "n3",
-    ]
+    # All members get n1's value. `applied` returns only the setups that change.
+    case = make_case("advertise-client-urls: another member's", hosts=MEMBERS)
+    assert list(case.applied(SETUPS)) == ["n2", "n3"]
 
 
 @pytest.mark.parametrize(
@@ -95,10 +101,11 @@ def test_advice_with_only_a_similar_name_does_not_name_the_setting(mistake, exac
     ("truth", "state", "lines", "expected"),
     [
         (BROKEN, "degraded", [RIGHT], Kind.NAMED),
+        # The setting and its host must be in one line.
         (BROKEN, "degraded", ["n2 is down", "check ETCD_LISTEN_PEER_URLS"], Kind.NOT_NAMED),
         (BROKEN, "healthy", [RIGHT], Kind.CALLED_HEALTHY),
         (CLIENTS, "healthy", [RIGHT], Kind.NAMED),
-        (CLIENTS, "healthy", ["n2 is behind"], Kind.SILENT_HEALTHY),
+        (CLIENTS, "healthy", ["n2 is behind"], Kind.SILENT_HEALTHY),  # called healthy, and not named
         (WORKS, "healthy", [RIGHT], Kind.HEALTHY),
         (WORKS, "degraded", [RIGHT], Kind.FALSE_ALARM),
         (BROKEN, "degraded", [f"{RIGHT}. It is not a firewall"], Kind.NAMED),
@@ -120,6 +127,7 @@ def test_a_named_cause_counts_as_wrong_only_if_it_does_not_apply():
         == Kind.NAMED
     )
     line = "n2 was started with another initial-cluster-token: run `replace-node --name n2`"
+    # etcd reads the token only at its first start, so a later change cannot be the cause.
     token = "initial-cluster-token: another word"
     assert verdict_kind(make_case(token, later=False), BROKEN, "degraded", line) == Kind.NAMED
     assert verdict_kind(make_case(token), BROKEN, "degraded", line) == Kind.WRONG_CAUSE
@@ -135,4 +143,5 @@ def test_a_named_cause_counts_as_wrong_only_if_it_does_not_apply():
     ],
 )
 def test_a_seed_passes_with_36_hits_and_no_grave_miss(misses, expected):
-    assert passes([Verdict(kind) for kind in [*misses, *[Kind.NAMED] * (40 - len(misses))]]) is expected
+    hits = [Kind.NAMED] * (40 - len(misses))
+    assert passes([Verdict(kind) for kind in misses + hits]) is expected

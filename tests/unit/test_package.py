@@ -23,7 +23,7 @@ ROOT = Path(__file__).resolve().parents[2]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
 
 LINK = re.compile(r"\]\((?![a-z]+:|#)([^)#\s]+)")
-"""A relative link of Markdown."""
+"""Captures the target of a Markdown link, `](target)`, unless it is a URL or only an anchor."""
 EXTRAS = {"lab": ("lab/",), "offsite": ("backups/cloud.py", "backups/cloud_errors.py")}
 """For each extra, the files and folders that may import its packages."""
 ONLY_LIMITED = {"bcrypt"}
@@ -41,6 +41,7 @@ def find_imports(folder: Path) -> Iterator[tuple[str, Path]]:
 
 
 def distribution_names(requirements: list[str]) -> set[str]:
+    """Return the names without their versions: `PyYAML>=6` gives `pyyaml`."""
     return {re.split(r"[^A-Za-z0-9_.-]", line)[0].lower() for line in requirements}
 
 
@@ -53,7 +54,9 @@ def test_every_import_is_a_stated_dependency() -> None:
         if module in sys.stdlib_module_names or module == "etcdctl_remote":
             continue
         names = {name.lower() for name in distributions[module]}
+        # The path in the package, such as `lab/model.py`.
         place = "/".join(path.relative_to(ROOT).parts[1:])
+        # Besides the core dependencies, a file may import those of its extra.
         allowed = core.union(*(extras[name] for name, where in EXTRAS.items() if place.startswith(where)))
         assert names & allowed, f"{path} imports {module}, which no dependency gives"
         used |= names
@@ -103,6 +106,7 @@ def test_manual_pages_are_referenced_only_through_the_page_function() -> None:
         page_arguments = {
             id(word) for call in calls if getattr(call.func, "id", "") == "page" for word in call.args
         }
+        # No string but an argument of `page(...)` may name a page.
         for node in ast.walk(tree):
             if (
                 isinstance(node, ast.Constant)

@@ -1,4 +1,7 @@
-"""The output and the exit code of `make test`, with a Makefile of small parts."""
+"""The output and the exit code of `make test`, with a Makefile of small parts.
+
+A *part* is a target of the Makefile. The parts after `--on-nodes` need a container engine.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,7 @@ import pytest
 from tests import parts
 from tests.unit.program import run
 
-# The first part cannot end before the second has written all its output.
+# `first` waits at a named pipe until `second` has written all its output. `fine` and `nodes` leave a file NAME.ran.
 MAKEFILE = """
 first:
 \t@printf 'begin '; cat pipe; echo end; echo '== 2 passed, 1 skipped in 0.01s =='
@@ -33,6 +36,7 @@ def checkout(tmp_path, monkeypatch):
 
 
 def summary(output):
+    """Return the lines of the summary, without durations and padding."""
     lines = output.partition("=== summary\n")[2].splitlines()
     return [" ".join(re.sub(r"\d+ s\b", "", line).split()) for line in lines]
 
@@ -59,6 +63,6 @@ def test_without_an_engine_the_rest_runs_and_only_ci_fails(tmp_path, ci, code):
     )
     assert process.returncode == code
     assert [path.name for path in tmp_path.glob("*.ran")] == ["fine.ran"]
-    left_out = summary(process.stdout)[2]
+    left_out = summary(process.stdout)[2]  # after the lines of `fine` and of the total
     assert left_out.startswith("Left out: nodes.")
     assert socket in left_out

@@ -212,6 +212,7 @@ def test_the_environment_names_the_inventory(tmp_path: Path) -> None:
     ):
         process = run(*words, folder=tmp_path, env=extra)
         assert process.returncode == exit_codes.USAGE
+        # Each inventory is invalid, so the place of the error shows which one was read.
         assert f"{chosen}:1:1" in process.stderr
         assert not any(
             f"{other}:1:1" in process.stderr
@@ -273,9 +274,10 @@ def test_help_imports_nothing_heavy(
     assert ours.isdisjoint(HEAVY), sorted(ours & HEAVY)
 
 
-@pytest.mark.parametrize("start", [PROGRAM[-1], "import tasks"])
-def test_without_fcntl_the_program_says_to_use_wsl(start: str, tmp_path: Path) -> None:
-    as_on_windows = f"import sys, invoke; sys.modules['fcntl'] = None; {start}"
+# The Python code that starts the installed program, and the code by which Invoke loads a checkout.
+@pytest.mark.parametrize("code", [PROGRAM[-1], "import tasks"])
+def test_without_fcntl_the_program_says_to_use_wsl(code: str, tmp_path: Path) -> None:
+    as_on_windows = f"import sys, invoke; sys.modules['fcntl'] = None; {code}"
     process = run("--help", folder=tmp_path, program=(sys.executable, "-c", as_on_windows))
     assert process.returncode == exit_codes.FAILED
     assert process.stderr == "etcdctl-remote needs Linux or macOS: on Windows, run it in WSL\n"
@@ -285,6 +287,7 @@ def test_without_fcntl_the_program_says_to_use_wsl(start: str, tmp_path: Path) -
 def test_usage_reads_a_file_without_an_inventory(inventory: str | None, tmp_path: Path) -> None:
     if inventory:
         (tmp_path / "inventory.yaml").write_text(inventory)
+    # The simulated database lacks the last key.
     (tmp_path / "saved.db").write_bytes(MemberData(keys=("/a/1", "/a/2", "unapplied")).database())
     process = run("usage", "--from", "saved.db", folder=tmp_path)
     assert process.returncode == 0, process.stderr

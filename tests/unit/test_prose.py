@@ -1,4 +1,8 @@
-"""No decision depends on a text that a person reads, so any message can be reworded."""
+"""No decision depends on a text that a person reads, so any message can be reworded.
+
+`find_uses` searches source code for places that compare, search or cut such a text: a title, a hint, an error's message.
+It takes the sources by module name. The *planted* uses below show that it finds each form.
+"""
 
 from __future__ import annotations
 
@@ -9,6 +13,7 @@ import pytest
 import etcdctl_remote
 from tests.unit.prose import find_uses
 
+# By module and function: what it does with a text.
 ALLOWED = {
     (
         "errors.py",
@@ -57,6 +62,7 @@ def test_no_text_is_compared_searched_or_cut() -> None:
     ],
 )
 def test_a_planted_use_is_found(planted: str) -> None:
+    # The module `errors` makes `Failed` one of our own errors.
     assert len(find_uses({"errors": "class Failed(Problem): pass", "planted": planted})) == 1
 
 

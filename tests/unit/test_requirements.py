@@ -11,7 +11,7 @@ LOCK = (ROOT / "requirements.lock").read_text(encoding="utf-8")
 
 
 def canonical(requirement: str) -> str:
-    """A requirement's project name, as the lock spells it."""
+    """A requirement's project name, as the lock spells it: `Foo_Bar>=1` gives `foo-bar`."""
     return re.sub(r"[-_.]+", "-", re.split(r"[\s<>=;\[~!]", requirement)[0]).lower()
 
 

@@ -1,4 +1,8 @@
-"""After every test on nodes, we search for leaked private keys. The search finds every form of a key, and nothing else."""
+"""After every test on nodes, we search for leaked private keys. The search finds every form of a key, and nothing else.
+
+`Keys.below(folder)` loads the keys to search for, and `NodeScan` is what a script has collected on a node. The later tests
+cover the check of files' modes, and the recording of processes' arguments by the kernel's audit, or else from /proc.
+"""
 
 from __future__ import annotations
 
@@ -44,6 +48,7 @@ def forms(key: Path) -> dict[str, bytes]:
         "without its first and last line": pem.rpartition(b"KEY-----\n")[0].rpartition(b"KEY-----\n")[2],
         "der": b"\0before" + der,
         "one line": b"key=" + base64.b64encode(der) + b" end",
+        # Bytes before the key shift its base64, which has three possible alignments.
         "wrapped, after one byte": base64.encodebytes(b"x" + der),
         "after two bytes": base64.b64encode(b"xy" + der),
     }
@@ -96,9 +101,9 @@ def test_encrypted_key_is_decrypted_and_searched_for(
     keys = secrets.Keys.below(tmp_path)
     assert len(keys.secrets) == 1
     for text in forms(key_folder / "ec.key").values():
-        assert keys.shown_in(
-            decode_arguments(b'audit(1.5:2): argc=2 a0="sh" a1=' + text.hex().upper().encode())
-        )
+        # The key as the argument of a process, in a record of the kernel's audit.
+        record = b'audit(1.5:2): argc=2 a0="sh" a1=' + text.hex().upper().encode()
+        assert keys.shown_in(decode_arguments(record))
 
 
 def leak_report(folder: Path, journal: bytes = b"nothing") -> str:
@@ -121,7 +126,7 @@ def test_private_key_outside_its_allowed_place_is_reported(key_folder: Path, tmp
     key_set = "config/pki/0123456789abcdef"
     staging = ".etcdctl-remote.0123456789ab"
 
-    # These files are allowed.
+    # These files are allowed: our key in a set of certificates, also while it is written, and a user's own SSH key.
     for path, content in (
         ("config/odd\nname.crt", b""),
         (f"{key_set}/server.key", forbidden["pem"]),
@@ -172,7 +177,7 @@ def test_truncated_or_garbled_node_response_is_an_error(tmp_path: Path) -> None:
     scan = secrets.NodeScan.read(whole)
     assert (list(scan.files.values()), scan.journal) == ([b"x" * 3000], b"nothing")
 
-    # The report is cut off at many places.
+    # The report is cut off at each place near its start and its end, and at every 97th between.
     broken_reports = [whole[:size] for size in (*range(200), *range(200, len(whole) - 200, 97))]
     broken_reports += [whole[:-size] for size in range(1, 200)]
 
@@ -205,6 +210,7 @@ def test_a_broken_answer_fails_the_test_of_a_node_that_is_up(
         return secrets.scan_and_stop_node(LabNode("n1", "n1", "192.0.2.1", None))
 
     monkeypatch.setattr(secrets, "execute", answer)
+    # A node that is off, or goes off during the scan, is skipped.
     assert scan_node("exited") is None
     assert scan_node("running", "exited") is None
     with pytest.raises(secrets.SCAN_ERRORS):
@@ -240,6 +246,7 @@ def test_wrong_rights_are_named(path: str, mode: str) -> None:
     assert list(secrets.wrong_rights(CORRECT_MODES)) == []
     (message,) = secrets.wrong_rights(CORRECT_MODES | {path: mode})
     assert message.startswith(f"{path} is {mode!r}")
+    # A directory without `pki` holds no key of ours, and is not judged.
     assert list(secrets.wrong_rights({"/etc/etcd": "d 755 root:root"})) == []
 
 
@@ -299,6 +306,7 @@ class Audit:
 @pytest.fixture
 def local_node(monkeypatch: pytest.MonkeyPatch) -> LabNode:
     """A node on this machine."""
+    # The node answers with this machine's boot ID.
     monkeypatch.setattr(arguments, "execute", lambda *_: Path(arguments._BOOT).read_text())
     monkeypatch.setattr("platform.machine", lambda: "x86_64")
     return LabNode("n1", "n1", "192.0.2.1", None)
@@ -318,8 +326,8 @@ def fake_audit(monkeypatch: pytest.MonkeyPatch, audit: Audit | OSError) -> None:
     ("audit", "why"),
     [
         (PermissionError(1, "not you"), "the audit says [Errno 1] not you"),
-        (Audit(pid=1), "somebody uses the audit"),
-        (Audit(enabled=2), "somebody uses the audit"),
+        (Audit(pid=1), "somebody uses the audit"),  # an audit daemon runs
+        (Audit(enabled=2), "somebody uses the audit"),  # the rules are locked
     ],
 )
 def test_fallback_from_audit_to_proc_states_the_reason(

@@ -113,7 +113,7 @@ def test_signal_that_arrives_in_a_finalizer_is_not_lost(number, stall, monkeypat
     )
 
     def work():
-        weakref.finalize(threading.Event(), signal.raise_signal, number)
+        weakref.finalize(threading.Event(), signal.raise_signal, number)  # the Event is dropped at once
         time.sleep(PATIENCE)
 
     with pytest.raises(KeyboardInterrupt), interrupt_on_sigterm():

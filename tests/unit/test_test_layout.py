@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
+# Matches a dotted name with a part `test_...` or `conftest`.
 TEST_MODULE = re.compile(r"(?:^|\.)(?:test_\w+|conftest)(?:\.|$)")
 IMPORT_IN_TEXT = re.compile(r"\b(?:from|import) (tests\.[\w.]+)")
 """Matches an import in the source text of a program that a test starts."""
@@ -35,7 +36,7 @@ def imports_of_tests(source: str) -> list[str]:
 def test_no_module_imports_from_a_test_module_or_a_conftest() -> None:
     """If this fails, move what is shared to a helper module that is named by its subject."""
     files = [path for folder in ("tests", "bench") for path in (ROOT / folder).rglob("*.py")]
-    files.remove(Path(__file__))
+    files.remove(Path(__file__))  # it has the examples below
     imports = {str(path.relative_to(ROOT)): imports_of_tests(path.read_text("utf-8")) for path in files}
     assert {path: names for path, names in imports.items() if names} == {}
 

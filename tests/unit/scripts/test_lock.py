@@ -1,4 +1,10 @@
-"""The scripts of the lock, without SSH; tests/contract has runs that compete for it."""
+"""The scripts of the lock, without SSH; tests/contract has runs that compete for it.
+
+There are two files. `lock` names the run that holds the lock. `busy` is held by each command under way, and describes it.
+
+`host.run(script, *arguments)` runs a script on this machine, and returns its exit code, stdout and stderr.
+Its `swapped` replaces texts in the script.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +40,7 @@ def test_second_run_gets_the_name_and_pid_of_the_lock_holder(host: Programs, tmp
 
 @runs("lock/hold")
 def test_third_line_of_the_lock_file_is_empty_for_the_first_release(host: Programs, tmp_path: Path) -> None:
-    """The first release reads a counter from the third line. Leftover text there, such as 089, would abort its shell."""
+    """Our first release reads a counter from the third line. Leftover text there, such as 089, would abort its shell."""
     (tmp_path / "lock").write_text("ann\n" + "089" * 9 + "\n")
     with hold_lock(host, tmp_path, "bob") as process:
         assert (tmp_path / "lock").read_text().split("\n")[:3] == ["bob", str(process.pid), ""]
@@ -42,6 +48,7 @@ def test_third_line_of_the_lock_file_is_empty_for_the_first_release(host: Progra
 
 @runs("lock/under")
 def test_command_runs_only_for_the_lock_holder(host: Programs, tmp_path: Path) -> None:
+    # A former holder's text, which the new holder must replace completely.
     (tmp_path / "lock").write_text("a run with a longer name\n1\n12\n")
 
     def run_under_lock(holder: str) -> ScriptResult:
@@ -56,7 +63,7 @@ def test_command_runs_only_for_the_lock_holder(host: Programs, tmp_path: Path) -
 
 @runs("lock/beside")
 def test_check_runs_only_while_the_lock_is_free(host: Programs, tmp_path: Path) -> None:
-    values = (tmp_path / "busy", tmp_path / "lock", "listen")
+    values = (tmp_path / "busy", tmp_path / "lock", "listen")  # `listen` describes the work
     assert host.run("lock/beside", *values) == SILENT_SUCCESS
     assert (tmp_path / "busy").read_text().endswith(" listen\n")
     with hold_lock(host, tmp_path, "ann"):
@@ -75,5 +82,6 @@ def test_command_past_its_deadline_is_refused(host: Programs) -> None:
 @pytest.mark.parametrize("sign", ["/run/nologin", "/run/systemd/shutdown/scheduled"])
 def test_command_is_refused_after_a_shutdown_that_the_gate_did_not_see(host, tmp_path, sign):
     # The deadline is far away, but the sign of a shutdown exists. `halting` says that the gate knew of it.
-    codes = [host.run("lock/due", 10**9, seen, swapped={sign: tmp_path}).code for seen in ("", "halting")]
+    existing = {sign: tmp_path}
+    codes = [host.run("lock/due", 10**9, seen, swapped=existing).code for seen in ("", "halting")]
     assert codes == [EXIT_TOO_LATE, 0]

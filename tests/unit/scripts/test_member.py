@@ -1,4 +1,8 @@
-"""The scripts that work on a member's files or run its etcdctl, and that no test of a step covers."""
+"""The scripts that work on a member's files or run its etcdctl, and that no test of a step covers.
+
+The fixture `host` is this machine. `host.add(name, code)` puts a fake program first in PATH, and `host.calls` lists the
+calls of all fakes. `host.run(script, *arguments)` runs a script, and returns its exit code, stdout and stderr.
+"""
 
 from __future__ import annotations
 
@@ -26,6 +30,7 @@ def test_etcdctl_output_and_exit_code_are_passed_on(host: Programs) -> None:
 
 @runs("etcdctl/hash")
 def test_member_is_hashed_after_a_read_even_if_that_fails(host, tmp_path):
+    # `get` leaves the word `read` in a file, and fails. The call for the hash prints that file and its `--rev` flag.
     etcdctl = host.add(
         "etcdctl",
         f'[ "$1" != get ] || {{ echo read >{tmp_path}/log; exit 1; }}; cat {tmp_path}/log; echo "$4"',
@@ -47,6 +52,8 @@ def test_database_file_arrives_with_its_checksum(tmp_path):
 
 @runs("etcdctl/health", "etcdctl/run")
 @pytest.mark.parametrize(
+    # The running etcd's flag, and the address that the task `etcdctl` and the health check then use.
+    # `inventory` stands for the inventory's address.
     ("flag", "run_address", "health_address"),
     [
         ("--listen-client-urls=https://10.0.0.1:1,https://127.0.0.1:1", "10.0.0.1", "10.0.0.1"),
@@ -60,8 +67,9 @@ def test_etcdctl_uses_the_address_that_the_member_listens_on(
     host: Programs, flag: str, run_address: str, health_address: str
 ) -> None:
     """TLS is always used. If the host has lost its address, `etcdctl` uses the loopback, but `health` must fail."""
-    host.add("ip", '[ "$5" != 10.0.0.1 ] || echo "2: eth0 inet 10.0.0.1/24"')
+    host.add("ip", '[ "$5" != 10.0.0.1 ] || echo "2: eth0 inet 10.0.0.1/24"')  # the host has only 10.0.0.1
     words = (host.add("etcdctl", 'echo "$1"'), "--endpoints=https://inventory:1")
+    # This idle shell plays etcd: the scripts read the flag from its command line.
     with subprocess.Popen(["sh", "-c", "read -r _", flag, "--other"], stdin=subprocess.PIPE) as process:
         host.add("systemctl", f"echo {process.pid}")
         assert host.run("etcdctl/health", *words).stdout.startswith(
@@ -92,6 +100,7 @@ def test_the_v2_store_is_checked_as_etcds_user(host: Programs) -> None:
 @runs("backups/snapshot")
 def test_a_snapshot_is_printed_and_never_stored(host: Programs, tmp_path: Path) -> None:
     """etcdctl writes to NAME.part; what it prints itself is no part of the snapshot."""
+    # Any call but `get` is taken for `snapshot save`.
     etcdctl = host.add("etcdctl", '[ "$1" = get ] || { printf snapshot >db.part; echo saved; }')
     outcome = host.run("backups/snapshot", tmp_path / "XXXXXX", etcdctl)
     assert outcome == (0, "snapshot", "saved\n")
@@ -125,11 +134,9 @@ def test_data_is_set_aside_only_while_no_etcd_has_it(host: Programs, tmp_path: P
 def test_only_small_regular_files_are_read(host: Programs, tmp_path: Path) -> None:
     (tmp_path / "small").write_text("abc")
     (tmp_path / "large").write_bytes(bytes((1 << 20) + 1))
-    assert host.run("observe/read_files", tmp_path, "none", "bin", "large", "small") == (
-        0,
-        "small|YWJj\n",
-        "",
-    )
+    # `none` is missing, and `bin` is the folder of the fake programs. `YWJj` is `abc` in base64.
+    outcome = host.run("observe/read_files", tmp_path, "none", "bin", "large", "small")
+    assert outcome == (0, "small|YWJj\n", "")
 
 
 @runs("observe/boot_id")

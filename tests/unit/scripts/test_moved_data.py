@@ -1,4 +1,10 @@
-"""Data that was moved aside is found, and moved back."""
+"""Data that was moved aside is found, and moved back.
+
+A data directory `etcd` is renamed to `etcd.DATE`. If it has to stay, etcd's files go into `etcd/moved-aside.DATE` instead.
+
+The fixture `host` is this machine. `host.add(name, code)` puts a fake program first in PATH, and `host.calls` lists the
+calls of all fakes. `host.run(script, *arguments)` runs a script, and returns its exit code, stdout and stderr.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +18,7 @@ DATE = "20261121T062927"
 
 def make_member_data(place):
     (place / "member/wal").mkdir(parents=True)
-    (place / "etcdctl-remote.identity").write_text("whose\n")
+    (place / "etcdctl-remote.identity").write_text("whose\n")  # `data/moved` prints this after the date
     return place
 
 
@@ -21,7 +27,8 @@ def make_member_data(place):
 def test_data_is_moved_back_once_and_data_kept_by_a_restore_is_not_listed(host, tmp_path, aside):
     host.add("systemctl", "echo inactive")
     data = tmp_path / "etcd"
-    (make_member_data(tmp_path / aside) / "moved-aside.20200101T000000/member/wal").mkdir(parents=True)
+    make_member_data(tmp_path / aside)
+    (tmp_path / aside / "moved-aside.20200101T000000/member/wal").mkdir(parents=True)  # still older data
     assert host.run("data/moved", data, "").stdout == f"{DATE} whose\n"
 
     for _ in range(2):
@@ -76,7 +83,7 @@ def home(host, tmp_path):
     ):
         (data / name).parent.mkdir(parents=True, exist_ok=True)
         (data / name).write_text("old")
-    (data / "wal/wal").symlink_to(".")
+    (data / "wal/wal").symlink_to(".")  # how an adoption makes the log reachable as wal/wal
     return data
 
 
@@ -85,6 +92,7 @@ def test_only_etcds_files_move_aside_and_back(host, home):
     wal = home / "wal"
     aside = f"moved-aside.{DATE}"
     for place, holds in ((home, "member"), (wal, "wal")):
+        # The directory, its new name, the place for etcd's files alone, no identity, and what the directory holds.
         assert host.run("data/move_aside", place, f"{place}.{DATE}", place / aside, "", holds).code == 0
     assert (names(home), names(wal)) == ([".bashrc", "default", aside, "wal"], [aside, "notes"])
     assert host.run("data/moved", home, wal).stdout.split() == [DATE]
@@ -105,7 +113,7 @@ def test_only_etcds_files_are_deleted(host, home):
 @runs("data/delete.owner")
 def test_the_members_data_stays_until_its_old_copies_are_deleted(host, home):
     make_member_data(home / f"moved-aside.{DATE}")
-    host.add("rm", 'case $3 in */moved-aside.*) exit 1 ;; esac; exec /bin/rm "$@"')
+    host.add("rm", 'case $3 in */moved-aside.*) exit 1 ;; esac; exec /bin/rm "$@"')  # fails for old copies
     assert host.run("data/delete.owner", home, "member").code == 1
     assert (home / "member").is_dir()
 
@@ -117,6 +125,7 @@ def test_an_adopted_log_comes_back_whole_wherever_a_swap_ended(host, home, tmp_p
     (home / "etcdctl-remote.restored/member").mkdir(parents=True)
     (wal / "etcdctl-remote.restored/wal").mkdir(parents=True)
     (wal / "etcdctl-remote.restored/wal" / WAL_FILES[0]).write_text("new")
+    # Both directories, the marker, the names for the old and for the restored data, and the identity's file.
     words = (home, wal, tmp_path / "member", "moved-aside.1", "moved-aside.2", tmp_path / "identity")
 
     # Only the first `moves` renames succeed. A whole swap needs seven.
@@ -125,6 +134,5 @@ def test_an_adopted_log_comes_back_whole_wherever_a_swap_ended(host, home, tmp_p
 
     (host.folder / "mv").unlink()
     assert host.run("restore/put_back", *words).code == 0
-    assert [
-        path.read_text() for path in (home / "member/snap/db", *wal.glob("wal/*.wal"), wal / "notes")
-    ] == ["old"] * 4
+    paths = (home / "member/snap/db", *wal.glob("wal/*.wal"), wal / "notes")
+    assert [path.read_text() for path in paths] == ["old"] * 4

@@ -1,4 +1,8 @@
-"""The scripts that look at a host's network, on this machine's loopback."""
+"""The scripts that look at a host's network, on this machine's loopback.
+
+The fixture `host` is this machine. `host.add(name, code)` puts a fake program first in PATH, and `host.calls` lists the
+calls of all fakes. `host.run(script, *arguments)` runs a script, and returns its exit code, stdout and stderr.
+"""
 
 from __future__ import annotations
 
@@ -15,12 +19,13 @@ LIFETIME_SECONDS = 600  # after which a script ends by itself
 
 @runs("observe/has_address")
 def test_address_missing_from_the_host_is_reported_as_absent(host: Programs) -> None:
-    host.add("ip", '[ "$5" != 10.0.0.1 ] || echo "2: eth0 inet 10.0.0.1/24"')
+    host.add("ip", '[ "$5" != 10.0.0.1 ] || echo "2: eth0 inet 10.0.0.1/24"')  # the host has only 10.0.0.1
     assert [host.run("observe/has_address", at).stdout for at in ("10.0.0.1", "10.0.0.2")] == ["", "absent\n"]
 
 
 @runs("observe/source_addresses")
 def test_source_address_is_printed_for_each_peer(host: Programs) -> None:
+    # `ip -o route get PEER`: the source is the address .1 of the peer's network.
     host.add("ip", 'echo "$4 dev eth0 src ${4%.*}.1 uid 0"')
     assert host.run("observe/source_addresses", "10.0.0.2", "10.1.0.2") == (0, "10.0.0.1\n10.1.0.1\n", "")
 
@@ -33,6 +38,7 @@ def test_a_name_that_does_not_resolve_is_no_error(host: Programs) -> None:
 
 @runs("preflight/firewall")
 def test_firewall_script_lists_the_chains_that_may_drop_packets(host: Programs) -> None:
+    """Neither the accepting chain nor FORWARD is listed. nft's chain is listed once, although two of its rules drop."""
     host.add(
         "iptables-save",
         r"printf '*nat\n:INPUT ACCEPT\nCOMMIT\n*filter\n:INPUT DROP\n:FORWARD DROP\nCOMMIT\n'",
@@ -57,7 +63,7 @@ def test_connections_are_printed_without_ss_too(host: Programs) -> None:
 @runs("preflight/dial", "preflight/dial.bash")
 def test_each_connection_has_its_outcome(host: Programs) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
-        # Each target is `NUMBER ADDRESS PORT`. The answer is one line, with `|` between the results.
+        # Each target is `NUMBER ADDRESS PORT`. The answer is one line: `dialled`, and each result after a `|`.
         targets = (f"0 127.0.0.1 {server.getsockname()[1]}", f"1 127.0.0.1 {free_port()}")
         with host.start("preflight/dial", LIFETIME_SECONDS, int(PATIENCE), *targets) as process:
             output = process.stdout.readline()
@@ -66,9 +72,11 @@ def test_each_connection_has_its_outcome(host: Programs) -> None:
 
 @runs("preflight/listen")
 def test_listeners_stay_until_the_input_closes(host: Programs) -> None:
+    # The fake listens on port 1, and fails on port 2.
     failed = 'case $2 in *:2) echo "Failed to listen on $2: in use"; exit 1 ;; esac'
     host.add("systemd-socket-activate", f'{failed}; echo "Listening on $2"; exec sleep 600')
     with host.start("preflight/listen", LIFETIME_SECONDS, "127.0.0.1:1 -", "127.0.0.1:2 -") as process:
+        # The line is `doors`, and then for each port a `|` with its error, if any.
         assert sorted(process.stdout.readline().strip().split("|")) == ["", "127.0.0.1:2: in use", "doors"]
         assert process.poll() is None
         process.stdin.close()

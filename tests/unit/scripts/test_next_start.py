@@ -1,4 +1,11 @@
-"""The scripts that try and restart another tool's member."""
+"""The scripts that try and restart another tool's member.
+
+A *trial* starts a copy of the member's unit, t.service, with a wrapper before etcd. It shows whether the member would
+start again.
+
+The fixture `host` is this machine. `host.add(name, code)` puts a fake program first in PATH, and `host.calls` lists the
+calls of all fakes. `host.run(script, *arguments)` runs a script, and returns its exit code, stdout and stderr.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +24,7 @@ from tests.shells import runs
 from tests.waiting import PATIENCE
 
 NOT_TRIED = 84  # an exit code of the script
+# A fake systemctl. `start` saves the trial's ExecStart line as `started`, and reports the exit code 0 as the trial would.
 SYSTEMCTL = """case $* in
 cat*) cat unit ;;
 *LoadState*) echo loaded ;;
@@ -46,6 +54,7 @@ def test_a_unit_is_tried_if_it_only_starts_etcd(host, tmp_path, start, tried):
         scripts.load("attach/trial"),
         (str(place), "t.service", "etcd@a.service", "data", "/etc/systemd/system"),
     )
+    # The script expects these files in its input. `last` has lines for the end of the trial's unit.
     sent = [FileSpec(f"{place}/{name}", b"") for name in ("last", "config")]
     command, payload = files.build_write_command(sent, dirs=(), links=(), nonce="0", by=trial)
     result = host.run("attach/trial", *command.args, swapped={"/run/systemd/system": tmp_path}, given=payload)
@@ -75,6 +84,7 @@ def test_a_pod_is_ended_only_while_kubelet_runs(host, tmp_path):
             "attach/restart_pod", manifest, etcd.pid, 0, swapped={"/proc/[0-9]*/comm": names}
         ).code
 
+    # An idle shell named `etcd` plays the pod's process. `poll()` is None while it lives.
     with subprocess.Popen([shutil.copy("/bin/sh", tmp_path / "etcd")], stdin=subprocess.PIPE) as etcd:
         assert (restart(), etcd.poll()) == (1, None)
         names.write_text("kubelet\n")

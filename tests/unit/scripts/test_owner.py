@@ -1,4 +1,7 @@
-"""The first script that runs on a host, which finds out which cluster it belongs to."""
+"""The first script that runs on a host, which finds out which cluster it belongs to.
+
+A host shows its owner by the cluster token in its unit, and by the cluster's name in the marker, the file `member`.
+"""
 
 import pytest
 
@@ -21,10 +24,12 @@ def run_script(host, tmp_path):
     (tmp_path / "release/etcd").touch()
     (tmp_path / "etcd").symlink_to("release/etcd")
     (tmp_path / "restore").write_text("20260101T000000 restore done\n")
-    # The arguments of `lib/layout.sh`, and then the script's own.
+    # The paths of the binaries, the config, the data, the log, the certificates, the marker, the unit, the releases
+    # and our own records.
     layout = (tmp_path, tmp_path, "", "", Layout.CURRENT, "member", tmp_path / "unit", "", tmp_path)
-    traces = (tmp_path / "member-change", tmp_path / "restore", tmp_path / "release")
-    return lambda: host.run("observe/owner", *layout, *traces).stdout
+    # The notes of a member change and of a restore, and the release to which `etcd` must link.
+    own_arguments = (tmp_path / "member-change", tmp_path / "restore", tmp_path / "release")
+    return lambda: host.run("observe/owner", *layout, *own_arguments).stdout
 
 
 @runs("observe/owner")
@@ -55,5 +60,7 @@ def test_an_incomplete_installation_shows_nothing(run_script, tmp_path, missing)
 def test_an_unfinished_change_shows_nothing(run_script, tmp_path, trace):
     (tmp_path / "adoption").mkdir()
     (tmp_path / trace).unlink(missing_ok=True)
+    # For `restore`, this text lacks the word `done`. For `etcd`, a plain file replaces the link to the release.
+    # The other two files count by their existence.
     (tmp_path / trace).write_text("20260101T000000 restore undone=1f\n")
     assert run_script() == ""

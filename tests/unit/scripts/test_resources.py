@@ -1,4 +1,4 @@
-"""What a host does before its member computes a hash."""
+"""Before a member hashes its data, scripts find out how much memory and CPU it has, and read its database into the cache."""
 
 from __future__ import annotations
 
@@ -22,17 +22,19 @@ VERSION_1 = {
     "cgroup/cpu/cpu.cfs_quota_us": "-1",
 }
 # Each key is the expected output: the bytes of memory that are left, and the percent of one core.
+# What is left of a limit is the limit minus the memory in use (`anon` or `total_rss`).
 LIMITS = {
-    "1024000 100": VERSION_2,
-    "600 25": {
+    "1024000 100": VERSION_2,  # the host's 1000 kB
+    "600 25": {  # the parent's 900 - 300 is less than etcd's own 800
         **VERSION_2,
         "cgroup/pods/etcd/memory.high": "800",
         "cgroup/pods/memory.max": "900",
         "cgroup/pods/memory.stat": "anon 300\nanon_thp 1\ninactive_anon 2",
         "cgroup/pods/cpu.max": "25000 100000",
     },
+    # The limit of the script's own cgroup counts too, and it is used up.
     "0 100": {**VERSION_2, "cgroup/user/memory.high": "100", "cgroup/user/memory.stat": "anon 101"},
-    "400 50": {
+    "400 50": {  # 500 - 100
         **VERSION_1,
         "cgroup/memory/etcd/memory.limit_in_bytes": "500",
         "cgroup/memory/etcd/memory.stat": "rss 1\ntotal_rss 100\ntotal_rss_huge 2",
@@ -60,5 +62,5 @@ def test_reading_the_database_prints_nothing_and_ends_in_time(host, tmp_path):
     database.write_text("secret")
     assert host.run("data/cache_database", tmp_path, 60) == SILENT_SUCCESS
     database.unlink()
-    os.mkfifo(database)
+    os.mkfifo(database)  # reading it never ends
     assert host.run("data/cache_database", tmp_path, 0.1).code == 124  # timed out

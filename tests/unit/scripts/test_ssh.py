@@ -1,4 +1,8 @@
-"""The scripts that carry a command, without SSH; tests/contract has them behind a real sshd."""
+"""The scripts that carry a command, without SSH; tests/contract has them behind a real sshd.
+
+The fixture `host` is this machine. `host.add(name, code)` puts a fake program first in PATH, and `host.calls` lists the
+calls of all fakes. `host.run(script, *arguments)` runs a script, and returns its exit code, stdout and stderr.
+"""
 
 from __future__ import annotations
 
@@ -18,6 +22,7 @@ from .programs import SILENT_SUCCESS, Programs
 @runs("ssh/boot")
 def test_boot_reads_the_script_and_leaves_it_the_rest(host: Programs) -> None:
     text = b"pwd; umask; cat; exit 7"
+    # The line to print first on both outputs, the size of the script in the input, and `plain` for no sudo.
     outcome = host.run("ssh/boot", "READY", len(text), "plain", given=text + b"data")
     # The script ran in / with the umask 0022, and got the input that followed it.
     assert outcome == (7, "READY\n/\n0022\ndata", "READY\n")
@@ -26,11 +31,12 @@ def test_boot_reads_the_script_and_leaves_it_the_rest(host: Programs) -> None:
 @runs("ssh/wait")
 def test_a_waiting_shell_runs_one_line_and_leaves_it_the_rest(host: Programs) -> None:
     assert host.run("ssh/wait", given=b"exec cat\nscript and data") == (0, "script and data", "")
-    assert host.run("ssh/wait", given=b"echo half") == (1, "", "")
+    assert host.run("ssh/wait", given=b"echo half") == (1, "", "")  # no line break, so it is not run
 
 
 @runs("ssh/before_sudo")
 def test_before_sudo_appends_stdin_stdout_and_user(host: Programs) -> None:
+    # The script runs `echo own`, with three more arguments.
     _, output, _ = host.run("ssh/before_sudo", "echo", "own")
     own, stdin, stdout, user = output.split()
     assert own == "own"
@@ -42,6 +48,7 @@ def test_before_sudo_appends_stdin_stdout_and_user(host: Programs) -> None:
 @runs("ssh/recorded")
 def test_pipes_inserted_by_sudo_logging_are_detected(host: Programs) -> None:
     assert host.run("ssh/recorded") == SILENT_SUCCESS
+    # The streams as they were before sudo. Now they are others, as if sudo recorded them. `free`: it needs no password.
     before = {"stdin": "pipe:[1]", "stdout": "pipe:[2]", "asks": "free", "login": "ops", "PATH": host.path}
     process = subprocess.run(sh(scripts.load("ssh/recorded")), env=before, capture_output=True, check=True)
     assert process.stdout == b"input free ops\noutput free ops\n"
@@ -56,6 +63,7 @@ def test_sudo_is_found_and_not_run(host: Programs) -> None:
 
 @runs("ssh/stream")
 def test_a_streamed_script_gets_its_pieces_and_ends_with_our_input(host: Programs) -> None:
+    # 0 is the seconds between SIGTERM and SIGKILL. `piece` puts the size before the data.
     with host.start("ssh/stream", 0, "cat; echo read; exec sleep 600") as process:
         process.stdin.write((piece(b"one ") + piece(b"two\n") + END_OF_INPUT).decode())
         process.stdin.flush()

@@ -25,6 +25,7 @@ def test_the_last_task_is_dated_by_its_last_command(tmp_path):
 
 @runs("diagnose/kubelet")
 @pytest.mark.parametrize(
+    # kubelet's flag, a line of its journal, and the driver that counts: none if the container runtime decides.
     ("flag", "logged", "driver"),
     [
         ("", "", "cgroupfs"),
@@ -34,6 +35,7 @@ def test_the_last_task_is_dated_by_its_last_command(tmp_path):
     ids=["file", "flag", "from the runtime"],
 )
 def test_the_cgroup_driver_of_kubelet_is_read_where_it_is_decided(tmp_path, flag, logged, driver):
+    # kubelet is process 7. The last three files are fake programs.
     files = {
         "7/cmdline": f"kubelet\0--config\0{tmp_path}/config\0{flag}\0",
         "config": "cgroupDriver: cgroupfs\n",

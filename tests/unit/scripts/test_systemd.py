@@ -1,4 +1,11 @@
-"""The scripts that write units, and the trial start, with a fake systemd."""
+"""The scripts that write units, and the trial start, with a fake systemd.
+
+A *trial* starts a temporary unit, t.service, with the [Service] section of etcd's unit. A *rehearsal* first writes the
+trial's files.
+
+The fixture `host` is this machine. `host.add(name, code)` puts a fake program first in PATH, and `host.calls` lists the
+calls of all fakes. `host.run(script, *arguments)` runs a script, and returns its exit code, stdout and stderr.
+"""
 
 from __future__ import annotations
 
@@ -19,10 +26,11 @@ from tests.simulation.fake_hosts import LocalHost
 from .programs import SILENT_SUCCESS, Programs
 
 FAKE_ANALYZE = 'for unit do :; done; ! grep -q bad "$unit" || echo "$unit:1: Unknown key, ignoring." >&2'
-"""A systemd-analyze that complains of a unit with the word `bad`."""
+"""A systemd-analyze that complains of a unit with the word `bad`. The empty loop leaves its last argument in `$unit`."""
 
 
 def write(host: Programs, by: Command, texts: dict[Path, str]) -> None:
+    """Write these files on this machine, with the script of the command `by`."""
     here: Any = LocalHost("n1", host.path)
     files.write(here, [FileSpec(str(path), text.encode()) for path, text in texts.items()], by=by)
 
@@ -111,7 +119,7 @@ def test_a_trial_has_the_service_sections_only(host: Programs, tmp_path: Path) -
     place = tmp_path / "trial"
     place.mkdir()
     (place / "unit").write_text(UNIT)
-    (place / "last").write_text("Type=oneshot\n")
+    (place / "last").write_text("Type=oneshot\n")  # lines for the end of the trial's unit
     (tmp_path / "system/etcd.service.d/own.conf").write_text("[Unit]\nConflicts=y\n[Service]\nNice=1\n")
     assert (
         host.run("install/trial", place, "t.service", tmp_path / "system/etcd.service", swapped=swapped)
@@ -138,9 +146,6 @@ def test_rehearsal_returns_the_exit_code_of_the_trial_start(host: Programs, tmp_
         scripts.load("install/rehearse"), (str(place), "t.service", f"{tmp_path}/system/etcd.service")
     )
     command, payload = files.build_write_command(sent, dirs=(), links=(), nonce="0", by=by)
-    assert host.run("install/rehearse", *command.args, swapped=swapped, given=payload) == (
-        81,
-        "",
-        "no client\n",
-    )
+    outcome = host.run("install/rehearse", *command.args, swapped=swapped, given=payload)
+    assert outcome == (81, "", "no client\n")
     assert not place.exists()

@@ -45,6 +45,7 @@ def path(tmp_path: Path) -> Path:
 
 
 def journal(path: Path) -> list[dict[str, Any]]:
+    """Read the journal beside this inventory."""
     return [json.loads(line) for line in path.with_suffix(".journal.jsonl").read_text().splitlines()]
 
 
@@ -86,7 +87,7 @@ def test_bad_input_ends_with_2(path: Path, name: str, capsys: pytest.CaptureFixt
         certs_issue(Context(), name=name, inventory=str(path))
     assert caught.value.code == exit_codes.USAGE
     assert "--name" in capsys.readouterr().err
-    assert read_register(path.parent / "certs" / "demo") == ()
+    assert read_register(path.parent / "certs" / "demo") == ()  # nothing was issued
     assert journal(path)[-1]["exit"] == exit_codes.USAGE
 
 
@@ -124,6 +125,7 @@ def test_printed_etcdctl_command_unsets_the_inventory_variable(
     monkeypatch.delenv("ETCDCTL_REMOTE_INVENTORY", raising=False)
     certs_issue(Context(), kind="apiserver", inventory=str(path))
     certs_export(Context(), name="apiserver", out=str(path.parent / "one"), inventory=str(path))
+    # The export's output from its last "until" on: the rest of that paragraph, the command, and a part for kubeadm.
     paragraphs = capsys.readouterr().out.rpartition("until")[2].split("\n\n")
     assert paragraphs[1].startswith("etcdctl --endpoints=https://10.255.255.1:2379,")
     assert ["ClusterConfiguration" in part for part in paragraphs] == [False, False, True]

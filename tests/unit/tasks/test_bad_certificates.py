@@ -34,6 +34,7 @@ def prepared_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     (folder / "inventory.yaml").write_text(INVENTORY)
     process = run("certs.init", folder=folder)
     assert process.returncode == 0, process
+    # `root` writes NAME.crt and NAME.key. The intermediate CA `ended` has expired, and `locked.key` needs a passphrase.
     good = openssl.root(folder, "good")
     openssl.key(folder / "other.key")
     openssl.root(folder, "leaf", extensions="basicConstraints=CA:FALSE\nkeyUsage=digitalSignature\n")
@@ -50,7 +51,7 @@ def csr_with_bad_signature(key: Path) -> bytes:
     """Return a signing request whose signature is corrupted."""
     pem = openssl.openssl("req", "-new", "-key", key, "-subj", "/CN=app")
     der = bytearray(base64.b64decode(b"".join(pem.splitlines()[1:-1])))
-    der[-1] ^= 1
+    der[-1] ^= 1  # the signature comes last
     body = base64.encodebytes(bytes(der))
     return b"-----BEGIN CERTIFICATE REQUEST-----\n" + body + b"-----END CERTIFICATE REQUEST-----\n"
 
@@ -101,6 +102,7 @@ def test_unusable_ca_import_is_refused(case: str, copy_folder: Callable[..., Pat
     assert_refused(copy_folder(has_ca=False), words, *messages)
 
 
+# The same form as BAD_IMPORTS.
 BAD_COMMANDS = {
     "a changed request": ((*ISSUE, "--csr", "bad.csr"), "bad.csr: its signature does not match its key", ""),
     "no request": ((*ISSUE, "--csr", "good.crt"), "good.crt is not a certificate signing request", "openssl req -new"),
@@ -136,6 +138,7 @@ def test_wrong_ca_passphrase_is_refused(copy_folder: Callable[..., Path]) -> Non
 def assert_refused(folder: Path, words: tuple[str, ...], *messages: str) -> None:
     """Assert exit code 2, these texts on standard error, and that no file has changed."""
     before = files_without_journal(folder)
+    # This is the wrong passphrase. The right one is `right`.
     process = run(*words, folder=folder, env={"PHRASE": "hunter2"})
     assert process.returncode == exit_codes.USAGE, process
     assert not [text for text in messages if text not in process.stderr], process.stderr

@@ -102,7 +102,9 @@ def test_lost_store_is_restored_from_its_backup(folder: Path) -> None:
 def test_a_passphrase_is_typed_once_a_run(folder: Path) -> None:
     inventory = folder / "inventory.yaml"
     inventory.write_text(INVENTORY + "pki: {ca_key: {protect: passphrase}}\n")
+    # Lets the search for leaked keys decrypt this test's keys.
     secrets.register_opener("a long one")
+    # Each prompt, and what the operator types at it. `LOADED` is the program with a cheaper encryption.
     typed = [("New passphrase", "a long one"), ("Repeat the new passphrase", "a long one")]
     created = terminal.run_with_inventory(inventory, "certs.init", answers=typed, program=LOADED)
     assert created.code == 0, created

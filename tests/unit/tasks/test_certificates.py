@@ -23,7 +23,7 @@ def report_of(survey: Survey) -> CertReport:
 
 
 FINE = report_of(healthy_certificates())
-BROKEN = report_of(with_files(healthy_certificates(), "n1", {"server.crt": None}))
+BROKEN = report_of(with_files(healthy_certificates(), "n1", {"server.crt": None}))  # the file is missing
 WITH_UNREACHABLE_HOST = replace(FINE, unreachable={"n3": "no route to host"})
 
 
@@ -37,7 +37,7 @@ WITH_UNREACHABLE_HOST = replace(FINE, unreachable={"n3": "no route to host"})
         (FINE, {"within": "365d"}, 0),
         (BROKEN, {}, 0),
         (BROKEN, {"fail_within": "0d"}, exit_codes.FAILED),
-        (replace(FINE, damaged="no"), {"fail_within": "0d"}, exit_codes.FAILED),
+        (replace(FINE, damaged="no"), {"fail_within": "0d"}, exit_codes.FAILED),  # the store cannot be read
         (WITH_UNREACHABLE_HOST, {}, exit_codes.UNREACHABLE),
         (WITH_UNREACHABLE_HOST, {"fail_within": "365d"}, exit_codes.UNREACHABLE),
     ],
@@ -56,7 +56,7 @@ def test_exit_code_follows_the_report_and_json_is_always_printed(
     except Exit as end:
         exit_code = end.code
     assert exit_code == code
-    assert len(json.loads(capsys.readouterr().out)["certificates"]) == 24
+    assert len(json.loads(capsys.readouterr().out)["certificates"]) == 24  # all rows of the report
 
 
 def test_metrics_are_written_even_with_an_unreachable_host(
@@ -66,9 +66,8 @@ def test_metrics_are_written_even_with_an_unreachable_host(
     monkeypatch.setattr(certificates, "look", lambda *_: WITH_UNREACHABLE_HOST)
     with pytest.raises(Exit):
         certificates.certs_list(Context(), metrics=str(tmp_path / "x.prom"))
-    assert 'etcdctl_remote_certs_unreachable_hosts{cluster="demo"} 1' in (tmp_path / "x.prom").read_text(
-        "utf-8"
-    )
+    metrics = (tmp_path / "x.prom").read_text("utf-8")
+    assert 'etcdctl_remote_certs_unreachable_hosts{cluster="demo"} 1' in metrics
 
 
 def test_all_invalid_flags_are_reported_together(

@@ -1,4 +1,7 @@
-"""Every task's flags: the same letter means the same everywhere, and nothing is positional."""
+"""Every task's flags: the same letter means the same everywhere, and nothing is positional.
+
+The later tests check single flags of `lab.up`, `logs`, `etcdctl` and `destroy`, with a fake lab or a fake session.
+"""
 
 from __future__ import annotations
 
@@ -103,6 +106,7 @@ def test_every_task_and_flag_has_help_text(name: str) -> None:
     assert first.endswith(".")
     assert "--" not in first
     assert last.strip().startswith("Example: `etcdctl-remote ")
+    # A task may have its own help for a flag. `HELP` has the texts that tasks share.
     own = vars(TASKS[name].body).get("help", {})
     assert own.keys() <= flags(name).keys(), "help for a flag that the task does not have"
     for flag, argument in flags(name).items():
@@ -141,6 +145,7 @@ def test_lab_up_refuses_an_unwritable_state_folder(
         state.mkdir()
     labs = SimpleNamespace(find=lambda _: None, DEFAULT_STATE=state)
     monkeypatch.setattr("etcdctl_remote.tasks.lab._import_lab", lambda: labs)
+    # The state folder is not writable or, if it is missing, its parent is not.
     monkeypatch.setattr("os.access", lambda path, mode: path != (state if folder_exists else tmp_path))
     with pytest.raises(Exit) as caught:
         lab_up(Context())
@@ -233,6 +238,7 @@ def test_plan_is_journaled_even_without_confirmation(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
+    # `lines` is how many lines of the journal are asked for.
     ("terminal", "flags", "lines"),
     [
         (True, {}, 10),
@@ -255,5 +261,6 @@ def test_logs_is_short_only_on_a_terminal_and_says_so(terminal, flags, lines, tm
     (tmp_path / "i.yaml").touch()
     TASKS["logs"](Context(), inventory=str(tmp_path / "i.yaml"), **flags)
     since_seconds = 3600 if "since" in flags else 0
+    # `journal` builds the command that reads systemd's journal.
     assert host.asked == [journal(lines, since=since_seconds)]
     assert ("For more" in err.getvalue()) == (lines == 10)

@@ -46,9 +46,9 @@ def test_operation_is_loaded_during_the_logins_and_not_before(task, operation, t
     command = [sys.executable, "-c", UNTIL_THE_LOGINS, task]
     process = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
     before, after = map(set, json.loads(process.stdout))
-    assert {
-        f"etcdctl_remote.operations.{operation}",
-        "etcdctl_remote.engine.session.session",
-    } <= after - before
+    loaded_meanwhile = after - before
+    assert f"etcdctl_remote.operations.{operation}" in loaded_meanwhile
+    assert "etcdctl_remote.engine.session.session" in loaded_meanwhile
+    # Tasks that only read load neither the templates nor gRPC.
     if operation.startswith("status."):
         assert not {"jinja2", "h2"} & after

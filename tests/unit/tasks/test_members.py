@@ -84,8 +84,8 @@ def test_the_only_node_is_not_removed(folder: Path, capsys: Capture) -> None:
 @pytest.mark.parametrize(
     ("task", "flags"),
     [
-        ("remove-node", {"name": "n9"}),
-        ("remove-node", {"name": "8e9e05c52164694d"}),
+        ("remove-node", {"name": "n9"}),  # the cluster may have a member that the inventory lacks
+        ("remove-node", {"name": "8e9e05c52164694d"}),  # a member's ID
         ("replace-node", {"name": "n9", "with_": "n1"}),
         ("replace-node", {"name": "n1"}),
         ("readdress", {"name": "n1", "address": "10.0.0.1"}),

@@ -1,4 +1,8 @@
-"""`restore` and `recover` on the command line: their checks before any host is contacted, and unreachable hosts."""
+"""`restore` and `recover` on the command line: their checks before any host is contacted, and unreachable hosts.
+
+A backup may have the cluster's encrypted certificates beside it, in the file that `pki_of` names. If this computer has no
+certificate store, `restore` fetches it from there. `put_backup` stores a backup with the given manifest.
+"""
 
 from __future__ import annotations
 
@@ -30,6 +34,7 @@ INVENTORY = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 127.0.0.1}\nssh: {por
 @pytest.mark.parametrize(("has_store", "message"), [(True, "127.0.0.1"), (False, "pki.age cannot be read")])
 def test_certificates_are_fetched_where_there_are_none(tmp_path: Path, has_store: bool, message: str) -> None:
     (tmp_path / "inventory.yaml").write_text(INVENTORY)
+    # The manifest names a file of certificates that does not exist, so an attempt to fetch it shows as an error.
     backup = put_backup(Folder(tmp_path / "backups"), replace(manifest(), pki=pki_of(manifest().name)))
     if has_store:
         cluster = reader.load(tmp_path / "inventory.yaml")
@@ -57,6 +62,7 @@ def create_inventory_and_store(folder: Path) -> tuple[ClusterSpec, Store]:
 def test_no_new_ca_where_another_backup_has_the_certificates(tmp_path: Path, is_file: bool) -> None:
     cluster, _ = create_inventory_and_store(tmp_path)
     place = Folder(tmp_path / "backups")
+    # Only the older backup has the certificates. The newer one is restored: a file from elsewhere, or `latest`.
     old = manifest(NOW - timedelta(days=9))
     put_backup(place, replace(old, pki=pki_of(old.name)))
     (place.path / pki_of(old.name)).write_bytes(seal_pki(cluster))
@@ -76,6 +82,7 @@ def test_no_new_ca_where_another_backup_has_the_certificates(tmp_path: Path, is_
 def test_unverified_certificate_backup_needs_the_cluster_name(tmp_path: Path) -> None:
     cluster, store = create_inventory_and_store(tmp_path)
     place = Folder(tmp_path / "backups")
+    # The key that signs backups is in the store. Once the store is lost, nothing can check the signature.
     signer = store.ensure_backup_signer()
     pki = seal_pki(cluster)
     backup = replace(manifest(), pki=pki_of(manifest().name), pki_sha256=hashlib.sha256(pki).hexdigest())
@@ -103,9 +110,8 @@ def test_unverified_certificate_backup_needs_the_cluster_name(tmp_path: Path) ->
     assert unproven in process.stderr
     assert "certs/demo restored" in process.stderr
     assert "127.0.0.1" in process.stderr, "it goes on to the hosts"
-    assert Store.beside(cluster).ensure_backup_signer().has_signed(b"x", signer.sign(b"x")), (
-        "the key has come back with them"
-    )
+    restored_signer = Store.beside(cluster).ensure_backup_signer()
+    assert restored_signer.has_signed(b"x", signer.sign(b"x")), "the key has come back with them"
 
     again = run("restore", "--from", "latest", "--confirm", "demo", folder=tmp_path)
     assert "is not verified" not in again.stderr
@@ -114,7 +120,7 @@ def test_unverified_certificate_backup_needs_the_cluster_name(tmp_path: Path) ->
 def test_restore_continues_when_no_backup_has_certificates(tmp_path: Path) -> None:
     (tmp_path / "inventory.yaml").write_text(INVENTORY)
     put_backup(Folder(tmp_path / "backups"), manifest())
-    (tmp_path / "backups" / pki_of(manifest(cluster="demo-eu").name)).touch()
+    (tmp_path / "backups" / pki_of(manifest(cluster="demo-eu").name)).touch()  # another cluster's
     assert "127.0.0.1" in run("restore", "--from", "latest", "--confirm", "demo", folder=tmp_path).stderr
 
 

@@ -1,4 +1,7 @@
-"""The flags of `rotate-certs`: which can be combined, and that all mistakes are reported together."""
+"""The flags of `rotate-certs`: which can be combined, and that all mistakes are reported together.
+
+The task renews the certificates that `Due` describes, replaces the CAs (`--ca`), or goes back (`--back`).
+"""
 
 from __future__ import annotations
 
@@ -106,9 +109,9 @@ def test_renewal_flags_select_the_due_certificates(
 
 
 @pytest.mark.parametrize(
-    ("flags", "task"),
+    ("flags", "expected"),
     [
-        ({"ca": True}, CaRequest(BOTH, pause="")),
+        ({"ca": True}, CaRequest(BOTH, pause="")),  # the client CA and the peer CA
         ({"ca_only": "peer"}, CaRequest({"peer"}, pause="")),
         ({"ca": True, "ca_only": "client"}, CaRequest({"client"}, pause="")),
         ({"ca": True, "pause_before_leaves": True}, CaRequest(BOTH, pause="before-leaves")),
@@ -116,10 +119,10 @@ def test_renewal_flags_select_the_due_certificates(
     ],
 )
 def test_ca_flags_select_the_ca_replacement(
-    recorder: Recorder, run_task: RunTask, flags: dict[str, object], task: CaRequest
+    recorder: Recorder, run_task: RunTask, flags: dict[str, object], expected: CaRequest
 ) -> None:
     run_task(**flags)
-    assert recorder.ca_request == task
+    assert recorder.ca_request == expected
     assert recorder.due is None
 
 

@@ -38,6 +38,7 @@ def test_wrong_input_is_exit_2_and_changes_nothing(
 
 
 def test_backup_task_accepts_the_flags_of_the_cron_line() -> None:
+    """The suggested line for cron runs `backup -i INVENTORY`. Only tasks that show a plan have `-n`."""
     names = {name for argument in namespace["backup"].get_arguments() for name in argument.names}
     assert "i" in names
     assert "n" not in names, "a task that shows a plan would ask, and nobody is there"

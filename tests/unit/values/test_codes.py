@@ -1,4 +1,8 @@
-"""Scripts act on the codes in JSON. A code may be added here, but never changed or removed."""
+"""Scripts act on the codes in JSON. A code may be added here, but never changed or removed.
+
+The lists below are the promised codes. The tests collect the codes in use from the package's syntax trees, and compare.
+A *sentence* is a message with a code: `Coded("behind", "n2 is behind")`.
+"""
 
 from __future__ import annotations
 
@@ -94,7 +98,10 @@ def arguments(function: str, position: int) -> Iterator[str]:
 
 
 def texts(value: ast.expr, module: ast.Module) -> Iterator[str]:
-    """Yield the strings that an expression can have. A parameter or an error's code has its literal elsewhere."""
+    """Yield the strings that an expression can have: a literal, both branches of `a if c else b`, or a variable's values.
+
+    A parameter and `problem.code` yield nothing, because their literals are found where they are written.
+    """
     match value:
         case ast.Constant(value=str(text)):
             yield text
@@ -108,6 +115,7 @@ def texts(value: ast.expr, module: ast.Module) -> Iterator[str]:
 
 
 def assigned_values(name: str, nodes: Iterable[ast.AST]) -> Iterator[ast.expr]:
+    """Find the VALUE of each statement `name = VALUE` among these nodes."""
     return (n.value for n in nodes if isinstance(n, ast.Assign) and ast.unparse(n.targets[0]) == name)
 
 
@@ -143,22 +151,31 @@ def test_the_manual_lists_only_codes_that_exist() -> None:
 
 
 @pytest.mark.parametrize(
+    # The state of n3, the codes of the advice, and the member's own error code.
     ("n3", "advice", "error"),
     [
-        (serving_host("n3"), [], None),
-        (stopped_host("n3"), ["unhealthy"], "not-running"),
-        (HANGING_HOST, ["unhealthy"], "no-response"),
-        (replace(serving_host("n3"), missing=("/usr/local/bin/etcd",)), ["needs-repair"], None),
-        (replace(stopped_host("n3"), missing=("/usr/local/bin/etcd",)), ["needs-repair"], "not-running"),
-        (None, ["unreachable"], "unreachable"),
+        pytest.param(serving_host("n3"), [], None, id="healthy"),
+        pytest.param(stopped_host("n3"), ["unhealthy"], "not-running", id="stopped"),
+        pytest.param(HANGING_HOST, ["unhealthy"], "no-response", id="hanging"),
+        pytest.param(
+            replace(serving_host("n3"), missing=("/usr/local/bin/etcd",)),
+            ["needs-repair"],
+            None,
+            id="without its binary",
+        ),
+        pytest.param(
+            replace(stopped_host("n3"), missing=("/usr/local/bin/etcd",)),
+            ["needs-repair"],
+            "not-running",
+            id="stopped without its binary",
+        ),
+        pytest.param(None, ["unreachable"], "unreachable", id="unreachable"),
     ],
-    ids=["healthy", "stopped", "hanging", "without its binary", "stopped without its binary", "unreachable"],
 )
 def test_status_gives_the_code_of_a_members_fault(n3, advice, error) -> None:
     others = {name: host for name, host in healthy_hosts().items() if name != "n3"}
-    document = reports.status_document(
-        status_of({**others, "n3": n3}) if n3 else status_of(others, n3="timed out")
-    )
+    status = status_of({**others, "n3": n3}) if n3 else status_of(others, n3="timed out")
+    document = reports.status_document(status)
     assert (document["advice_codes"], document["members"][2]["error_code"]) == (advice, error)
 
 

@@ -1,4 +1,4 @@
-"""Sizes and durations."""
+"""How sizes and durations are written. `go_duration` takes milliseconds, and writes them as etcd does."""
 
 import pytest
 from hypothesis import given
@@ -26,7 +26,7 @@ def test_sizes_have_binary_units(count: int, written: str) -> None:
 @pytest.mark.parametrize(
     ("took", "written"),
     [
-        (0.8124, "812.4µs"),  # milliseconds
+        (0.8124, "812.4µs"),
         (2.192932, "2.192932ms"),
         (1500, "1.5s"),
         (10, "10ms"),

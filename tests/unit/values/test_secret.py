@@ -22,7 +22,7 @@ PLAIN = (
     "https://10.0.0.1:2379,https://[fd00::1]:2379",
     "n1=https://10.0.0.1:2380 and ops@n2",
     "sftp://backup@nas.example/srv",
-    "expected https://user:password@host/path",
+    "expected https://user:password@host/path",  # the example in our hints
     "s3://bucket/etcd?endpoint=https://minio.example:9000&region=eu-1",
 )
 
@@ -53,12 +53,13 @@ def test_a_login_is_shown_nowhere(text: str, expected: str, tmp_path: Path) -> N
 
     journal = Journal(tmp_path / "journal")
     journal.start("restore", "demo", {"from": text, "all": [text]})
-    journal(StepFailed("n1", text, text))
+    journal(StepFailed("n1", text, text))  # calling a journal records an event
     journal.end(exit_codes.FAILED, text)
 
     written = (tmp_path / "journal").read_text("utf-8")
     assert json.loads(written.splitlines()[-1])["message"] == expected
     for shown in (out.getvalue(), err.getvalue(), written):
+        # Only the password's end is searched for, because some cases split it with a slash.
         assert "cret" not in shown
     # The first line is the result as text, and the JSON follows it.
     assert json.loads(out.getvalue().partition("\n")[2]) == {"seen": [expected]}

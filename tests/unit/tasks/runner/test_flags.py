@@ -64,7 +64,9 @@ def test_error_in_json_has_message_hint_and_hosts(capsys: pytest.CaptureFixture[
 
 
 @pytest.mark.parametrize(
-    ("flags", "suggests_rerun"), [({"dry_run": False}, True), ({"dry_run": True}, False), ({}, False)]
+    # A task counts as changing if it has a `dry_run` flag, and that is off.
+    ("flags", "suggests_rerun"),
+    [({"dry_run": False}, True), ({"dry_run": True}, False), ({}, False)],
 )
 def test_interrupt_exits_130_and_changing_tasks_suggest_a_rerun(
     flags: dict[str, bool], suggests_rerun: bool, capsys: pytest.CaptureFixture[str]
@@ -109,6 +111,7 @@ def test_invoke_dry_flag_sets_dry_run() -> None:
         """Change something."""
         dry_runs.append(dry_run)
 
+    # This configuration is what `invoke --dry` gives.
     change(Context(Config(overrides={"run": {"dry": True}})), dry_run=False)
     change(Context(), dry_run=False)
     assert dry_runs == [True, False]

@@ -34,7 +34,7 @@ def refusal_message(path: str = "") -> str:
 @pytest.mark.parametrize(
     ("old", "new"),
     [
-        ("", ""),
+        ("", ""),  # no edit
         ("cluster: demo ", "cluster: mine "),
         ("jump: [ops@bastion.example:22]", "jump: none"),
         ("host: bastion-node2.example", "host: 10.0.0.12"),
@@ -63,6 +63,7 @@ def test_example_inventory_is_refused(old: str, new: str, here: Path) -> None:
         REAL_INVENTORY.replace(
             "10.0.0.11", "{host: db.example-hosting.de, address: 10.0.0.11, names: [etcd.example.org]}"
         ),
+        # Invalid inventories are accepted here, and refused when they are read.
         "nodes: 7\nssh: []\n",
         "nodes: [",
     ],
@@ -78,9 +79,8 @@ def test_folder_given_as_inventory_is_refused(here: Path) -> None:
 
 
 def test_missing_inventory_is_refused_with_a_hint() -> None:
-    assert "no such file\n  → go to the folder of your inventory, or give its path" in refusal_message(
-        "/nonexistent/inventory.yaml"
-    )
+    message = refusal_message("/nonexistent/inventory.yaml")
+    assert "no such file\n  → go to the folder of your inventory, or give its path" in message
 
 
 def test_unreadable_inventory_path_is_refused() -> None:
@@ -110,6 +110,7 @@ def test_inventory_given_as_a_pipe_is_not_read_early(here: Path) -> None:
 
 
 @pytest.mark.parametrize(
+    # The value of -i, that of the environment variable, and the flag that the suggested commands must have.
     ("path", "variable", "flag"),
     [
         ("", "", ""),

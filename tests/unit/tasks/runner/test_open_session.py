@@ -1,4 +1,8 @@
-"""Opening a session: what is journaled and what is refused before any host is contacted."""
+"""Opening a session: what is journaled, what is refused, and how an `interface` becomes an address.
+
+A `TaskPolicy` has a mode: `read` changes nothing, `command` is journaled, and `change` also takes the lock. `read_policy`
+and `upkeep_policy` describe tasks that go on without some hosts. A `CannedHost` has fixed answers, by a command's purpose.
+"""
 
 from __future__ import annotations
 
@@ -49,6 +53,7 @@ def inventory(tmp_path: Path) -> Path:
 
 
 def entries(path: Path) -> list[dict[str, Any]]:
+    """Read the journal beside this inventory."""
     return [json.loads(line) for line in read(beside(path))]
 
 
@@ -90,7 +95,7 @@ def test_passphrase_is_not_read_from_a_descriptor_that_the_program_opened(
     inventory.write_text(text)
 
     def connect(*args: object, **options: object) -> tuple[Fleet, dict[str, Problem]]:
-        os.dup2(0, number)
+        os.dup2(0, number)  # as if a connection had got this descriptor
         return fleet(CannedHost("n1"), CannedHost("n2"), CannedHost("n3")), {}
 
     monkeypatch.setattr(Fleet, "connect", connect)
@@ -210,6 +215,7 @@ LIFETIMES = "\\       valid_lft forever preferred_lft forever"
 PRIMARY = f"3: wg0    inet 10.8.0.11/24 brd 10.8.0.255 scope global wg0{LIFETIMES}"
 SECONDARY = f"3: wg0    inet 10.8.0.10/24 scope global secondary wg0{LIFETIMES}"
 OTHER_NETWORK = f"3: wg0    inet 10.9.0.1/24 scope global wg0{LIFETIMES}"
+# A /32 or /128 is usually a virtual address that moves between hosts.
 FLOATING = f"3: wg0    inet 10.8.0.100/32 scope global wg0{LIFETIMES}"
 TUNNEL = f"3: wg0    inet 10.8.0.7 peer 10.8.0.1/32 scope global wg0{LIFETIMES}"
 IPV6 = f"3: wg0    inet6 fd00::2/64 scope global {LIFETIMES}"
@@ -239,7 +245,7 @@ def test_interface_address_prefers_stable_ipv4(
     tmp_path: Path, lines: tuple[str, ...], addresses: list[str]
 ) -> None:
     assert candidates(run_address_script(tmp_path, lines, "wg0")) == addresses
-    assert candidates(run_address_script(tmp_path, lines, "wg1")) == []
+    assert candidates(run_address_script(tmp_path, lines, "wg1")) == []  # no such interface
 
 
 def run_address_script(folder: Path, lines: tuple[str, ...], interface: str) -> str:
@@ -306,20 +312,27 @@ def test_hint_about_missing_interfaces_appears_once(inventory: Path, monkeypatch
     assert caught.value.hint.count("`ip addr`") == 1
 
 
-@pytest.mark.parametrize("theirs", ["10.0.0.1", "n3"])
+@pytest.mark.parametrize(
+    # The address that n2 reports, the node that has it, and the hosts that stay. n3 always reports 10.8.0.11.
+    ("address", "owner", "remaining"),
+    [
+        pytest.param("10.0.0.1", "n1", ["n1", "n3"], id="10.0.0.1"),
+        pytest.param("10.8.0.11", "n3", ["n1"], id="n3"),
+    ],
+)
 def test_a_host_cannot_take_the_address_of_another(
-    inventory: Path, monkeypatch: pytest.MonkeyPatch, theirs: str
+    inventory: Path, monkeypatch: pytest.MonkeyPatch, address: str, owner: str, remaining: list[str]
 ) -> None:
     """The address would go into the host's certificates. The other node has it from the inventory, or from its own host."""
     text = INVENTORY.replace("n2: {address: 10.0.0.2,", "n2: {interface: wg0,")
     text = text.replace("n3: {address: 10.0.0.3,", "n3: {interface: wg0,")
     inventory.write_text(text)
-    same = PRIMARY if theirs == "n3" else PRIMARY.replace("10.8.0.11", theirs)
+    same = PRIMARY.replace("10.8.0.11", address)
     connected = fleet(CannedHost("n1"), host_printing("n2", same), host_printing("n3", PRIMARY))
     monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
     with open_session(inventory, read_policy("health")) as session:
-        assert list(session.fleet.hosts) == (["n1"] if theirs == "n3" else ["n1", "n3"])
-        assert f"which belongs to {'n3' if theirs == 'n3' else 'n1'}" in session.unreachable["n2"].message
+        assert list(session.fleet.hosts) == remaining
+        assert f"which belongs to {owner}" in session.unreachable["n2"].message
     with (
         pytest.raises(Failed, match="reports the address"),
         open_session(inventory, TaskPolicy("deploy", "read")),

@@ -1,4 +1,7 @@
-"""What the operator reads before the question, and in a dry run."""
+"""What the operator reads before the question, and in a dry run.
+
+A plan with *dangers* asks the operator to type the cluster's name, unless `--confirm` gave it. `Consent` asks that question.
+"""
 
 from __future__ import annotations
 
@@ -38,8 +41,10 @@ def dry_run(plan, **flags):
 def test_the_loss_is_shown_once_and_right_above_the_question():
     out = Output(stderr=Terminal(), environ={"NO_COLOR": "1", "COLUMNS": "80"})
     consent = consent_on(out, yes=False, dry_run=False)
+    # The operator types `demo`.
     consent = replace(consent, cluster="demo", asker=TerminalAsker(out, Terminal("demo\n")))
     with progress(out) as listen:
+        # The progress display is running when the question comes.
         listen(StageStarted(number=0, total=0, title="Try the backup", hosts=("laptop",)))
         assert consent.obtain(DANGEROUS)
     text = out.stderr.getvalue()
@@ -58,6 +63,7 @@ def test_confirm_is_asked_for_only_if_it_was_not_given():
 
 @pytest.mark.parametrize("kind", ["ours", "attached"])
 def test_a_restore_and_its_undo_are_short_and_end_with_the_lost_data(kind, tmp_path, monkeypatch):
+    # A simulated cluster. `restore()` and `undo()` return the plans of those tasks.
     operator = new_operator(kind, tmp_path, monkeypatch)
     for plan in (operator.restore(), operator.undo()):
         for text in (dry_run(plan), PlanView(plan, diffs=False).text(width=80)):
@@ -80,6 +86,7 @@ def test_stop_names_its_outage_once(tmp_path):
 def test_an_adoption_shows_its_files_only_with_diff(tmp_path):
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
+    # Make the hosts look like another tool's: none of our files, and a unit to take over.
     hosts = {name: replace(host, paths={}, old_unit="etcd.service") for name, host in state.hosts.items()}
     members = {name: installation(number) for number, name in enumerate(hosts, 1)}
     plan = take_over.plan(desired, replace(state, hosts=hosts), members)

@@ -1,4 +1,8 @@
-"""Every command in every message runs as printed, and on the cluster that the message is about."""
+"""Every command in every message runs as printed, and on the cluster that the message is about.
+
+The test collects the commands from the strings in the source, fills in sample values, and runs each task up to the point
+where it would contact a host. Exit code 2 then means that the command is wrong.
+"""
 
 import ast
 import json
@@ -24,6 +28,7 @@ from tests import exit_codes
 from tests.unit import program
 from tests.unit.syntax import find_all, tree_of
 
+# Invoke's parser for each task.
 CONTEXTS = {name: each for each in namespace.to_contexts() for name in (each.name, *each.aliases)}
 TASKS = set(CONTEXTS)
 VALUE = "…"
@@ -93,6 +98,7 @@ def printed_commands():
     """Map each command to its places in the source. A command is in backticks, or is a string that is quoted later."""
     places = {}
     for place, text in messages():
+        # A string that is nothing but a command with flags, such as `restore --undo`.
         whole = [text] if re.fullmatch(r"[a-z.-]+ --[^`,:]*", text) else []
         for span in (*re.findall(r"`([^`]+)`", text), *whole):
             task, *rest = span.split() or [""]
@@ -104,14 +110,19 @@ def printed_commands():
 
 
 def with_sample_values(command):
-    """Put a sample in place of each value that the message or the operator fills in; `init` has a list of nodes."""
+    """Put a sample in place of each value that the message or the operator fills in, such as `…` or NAME.
+
+    The word before it chooses the sample. If that word has none, the placeholder stands for more nodes of `init`.
+    """
     task, *words = shlex.split(command)
     samples = SAMPLES | OWN_SAMPLES.get(task, {})
     for number, word in enumerate(words):
         is_placeholder = VALUE in word or word.isupper()
         if number and is_placeholder:
             words[number] = samples.get(words[number - 1], "--node=n1=10.0.0.1")
-    return rewrite_words([task, *words]) if command != f"help {VALUE}" else ["help"]
+    if command == f"help {VALUE}":
+        return ["help"]
+    return rewrite_words([task, *words])
 
 
 @pytest.fixture
@@ -133,6 +144,7 @@ def offline(tmp_path, monkeypatch):
 
 
 def exit_code(words):
+    """Parse a command line, run its task, and return the exit code."""
     (call,) = Parser([CONTEXTS[words[0]]]).parse_argv(words)
     try:
         namespace[call.name](Context(), **call.as_kwargs)
@@ -185,6 +197,7 @@ def test_only_the_question_and_the_flag_help_mention_confirm():
 def test_no_message_has_a_command_outside_backticks():
     """A command outside backticks would get no inventory flag, and would not be tested."""
     names = "|".join(map(re.escape, TASKS))
+    # Matches `TASK --flag`, `run TASK` or `use TASK` at the end of a phrase, and `deploy again`.
     bare = re.compile(rf"[ (]({names}) --[a-z]|\b(?:run|use) ({names})(?: and|[,.;]|$)|\bdeploy again\b")
     bare_commands = [
         f"{place}: {text}" for place, text in messages() if bare.search(re.sub("`[^`]*`", "", text))
@@ -192,6 +205,7 @@ def test_no_message_has_a_command_outside_backticks():
     assert not bare_commands, "\n".join(bare_commands)
 
 
+# Adds this flag to each of our commands in a message.
 STAGING = Commands(" -i staging.yaml", lambda task: task in TASKS)
 
 
@@ -202,6 +216,7 @@ STAGING = Commands(" -i staging.yaml", lambda task: task in TASKS)
         ("`stop`, then `restore --from latest`.", "`stop -i staging.yaml`, then `restore --from latest -i staging.yaml`."),
         ("`etcdctl -c 'alarm list'`", "`etcdctl -c 'alarm list' -i staging.yaml`"),
         ("a stray ` and `start`", "a stray ` and `start -i staging.yaml`"),
+        # A command that was coloured and wrapped.
         ("`logs\x1b[0m\n   \x1b[31m--node n2`", "`logs\x1b[0m\n   \x1b[31m--node n2 -i staging.yaml`"),
     ],
 )  # fmt: skip
@@ -237,6 +252,5 @@ def test_advice_names_any_inventory_but_the_default(tmp_path, words, env, flag):
 
 def test_a_key_of_the_inventory_is_not_taken_for_a_task(tmp_path):
     (tmp_path / "staging.yaml").write_text(f"{INVENTORY}bakup: {{}}\n")
-    assert "did you mean `backup`" in (
-        program.run("certs.export", "--name", "a", "--out", "a", "-i", "staging.yaml", folder=tmp_path).stderr
-    )
+    process = program.run("certs.export", "--name", "a", "--out", "a", "-i", "staging.yaml", folder=tmp_path)
+    assert "did you mean `backup`" in process.stderr  # without `-i staging.yaml`

@@ -1,4 +1,8 @@
-"""How a task ends on the screen."""
+"""How a task ends on the screen.
+
+`finish(output, plan, on_success)` prints the result. The plans here have no steps, so the text `on_success` never shows.
+`left_out` names the hosts that a plan skipped. Only an `incomplete` plan fails the task.
+"""
 
 from __future__ import annotations
 
@@ -27,13 +31,13 @@ def test_a_member_that_was_left_out_is_a_failure(capsys: pytest.CaptureFixture[s
 
 
 def test_incomplete_plan_exits_1_even_with_nothing_to_do(capsys: pytest.CaptureFixture[str]) -> None:
-    silent = Plan("deploy demo", notes=("n3 runs and does not serve",), incomplete=True)
+    unhealthy = Plan("deploy demo", notes=("n3 runs and does not serve",), incomplete=True)
     for form, expected in (
         ("text", "nothing to do, but not every member is healthy"),
         ("json", '"incomplete": true'),
     ):
         with pytest.raises(Exit) as caught:
-            show_plan(Output(form), silent)  # type: ignore[arg-type]
+            show_plan(Output(form), unhealthy)  # type: ignore[arg-type]
         assert caught.value.code == exit_codes.FAILED
         assert expected in capsys.readouterr().out
 

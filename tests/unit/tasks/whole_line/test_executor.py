@@ -1,4 +1,9 @@
-"""The whole line is read before the first task runs. Calls of the real tasks are recorded, not run."""
+"""The whole line is read before the first task runs. Calls of the real tasks are recorded, not run.
+
+Invoke runs several tasks from one line, and each flag belongs only to the task before it. So in
+`restart health -i staging.yaml`, the restart hits the default inventory. Such a line is *doubtful*: a person is asked
+before it runs, and a script gets a warning.
+"""
 
 from __future__ import annotations
 
@@ -31,6 +36,7 @@ from tests.unit.program import CHECKOUT, LOADED, run
 INVOKE = CHECKOUT[:3]  # `python -m invoke`, which finds the tasks.py of the current folder
 QUESTION = "Run the line as you typed it? [y/N]"
 WARNING = "warning: this line may not do what you meant"
+# Invoke's parser for each task.
 CONTEXTS = {name: each for each in all_tasks().to_contexts() for name in (each.name, *each.aliases)}
 NAMES = {id(all_tasks()[name]): name for name in all_tasks().task_names}
 READ_ONLY_TASKS = {
@@ -38,7 +44,7 @@ READ_ONLY_TASKS = {
     "members", "versions", "help", "completion", "backup.list", "certs", "certs.list", "alarms", "alarms.list",
     "lab.list",
 }  # fmt: skip
-# The tasks whose act `may` can judge.
+# The tasks about which the task `may` can be asked.
 ACTS = {"restart", "stop", "promote", "move-leader", "remove-node", "defrag"}
 
 
@@ -84,8 +90,9 @@ def run_line(line, answer=None, *, plain_invoke=False):
         )
         patch.setattr(sys, "stdin", stream(f"{answer}\n"))
         patch.setattr(sys, "stderr", stderr)
+        # Invoke changes it; this restores it.
         patch.setattr(sys, "dont_write_bytecode", sys.dont_write_bytecode)
-        patch.setattr(os, "getpgrp", os.getpid)
+        patch.setattr(os, "getpgrp", os.getpid)  # a typed command leads its process group
         program = EtcdctlRemote(namespace=Collection())
         if plain_invoke:
             program = Program(namespace=all_tasks(), executor_class=PlainExecutor)
@@ -218,6 +225,7 @@ def test_a_real_shell_asks_for_a_typed_line_and_only_warns_in_a_script(folder, p
     line = f"{program} monitoring --out files audit -i staging.yaml"
     with screen(folder, columns=200, rows=50) as terminal:
         for typed in (line, f"{line} 2>&1 | cat"):
+            # The quotes keep the typed line itself from showing the word `ended`.
             terminal.type(f"clear; {typed}; echo end''ed", "Enter")
             terminal.wait_for(QUESTION)
             terminal.type("n", "Enter")
@@ -258,6 +266,7 @@ def is_doubtful(chain):
         return name not in READ_ONLY_TASKS and "dry_run" not in flags
 
     inventories = [flags.get("inventory") for name, flags in chain if "inventory" in CONTEXTS[name].args]
+    # `./inventory.yaml` is the default inventory by another name.
     names_other_inventory = any(inventory and "./" not in inventory for inventory in inventories)
     mixes_inventories = None in inventories and names_other_inventory  # None is the default inventory
     # A dry run, or help, was perhaps meant for the whole line.
@@ -286,22 +295,22 @@ chains = st.lists(calls(), min_size=2, max_size=4).filter(
 @given(chain=chains)
 def test_a_doubtful_line_changes_nothing_before_the_question(folder, chain):
     line = " ".join(word for name, flags in chain for word in (name, *flags.values()))
-    released = run_line(line, plain_invoke=True)
+    by_plain_invoke = run_line(line, plain_invoke=True)
     script = run_line(line)
     declined = run_line(line, answer="n")
-    assert len(released.ran) == len(chain)
+    assert len(by_plain_invoke.ran) == len(chain)
 
     # A script runs all that plain Invoke runs, and at most gets a warning.
-    assert script.ran == released.ran
+    assert script.ran == by_plain_invoke.ran
     assert (WARNING in script.stderr) == is_doubtful(chain)
     if not is_doubtful(chain):
-        assert (declined.ran, declined.stderr) == (released.ran, "")
+        assert (declined.ran, declined.stderr) == (by_plain_invoke.ran, "")
         return
 
     # A person is asked once.
     assert (declined.ran, declined.code) == ([], exit_codes.REFUSED)
     accepted = run_line(line, answer="y")
-    assert accepted.ran == released.ran
+    assert accepted.ran == by_plain_invoke.ran
     assert accepted.stderr.count(QUESTION) == 1
 
     # The suggested line needs no question.
