@@ -1,4 +1,7 @@
-"""When a certificate must be renewed, and how its fields are read."""
+"""When a certificate must be renewed, and how its fields are read.
+
+A *leaf* is the certificate of a server or client. Its `Profile` says which names, usages and key type it should have.
+"""
 
 from __future__ import annotations
 
@@ -32,6 +35,7 @@ def _leaf(profile: Profile = PROFILE, ca: Authority = CA) -> Leaf:
 
 
 def _reasons(*args, **options) -> list[str]:
+    """Return the texts of `why_renew(leaf, desired profile, signing CA, now)`."""
     return [reason.text for reason in why_renew(*args, **options)]
 
 
@@ -56,6 +60,7 @@ def test_days_left_turn_negative_after_expiry() -> None:
 
 def test_good_leaf_needs_no_renewal() -> None:
     assert _reasons(_leaf(), PROFILE, CA, NOW) == []
+    # Another common name or lifetime is no reason: a new default would then renew everybody's certificates.
     assert _reasons(_leaf(), replace(PROFILE, common_name="x", days=10), CA, NOW) == []
 
 
@@ -122,8 +127,7 @@ def test_a_leaf_is_no_ca() -> None:
 def test_expiring_and_expired_are_distinct_causes() -> None:
     profile = replace(PROFILE, key="ecdsa-p384")
     # With `within=None`, a leaf is due in the last third of its 90 days.
-    soon, late = (
-        why_renew(_leaf(), profile, CA, NOW + timedelta(days=days), within=None) for days in (80, 90)
-    )
+    soon = why_renew(_leaf(), profile, CA, NOW + timedelta(days=80), within=None)
+    late = why_renew(_leaf(), profile, CA, NOW + timedelta(days=90), within=None)
     assert [reason.cause for reason in soon] == [Trigger.EXPIRING, Trigger.KEY_TYPE]
     assert [reason.cause for reason in late] == [Trigger.EXPIRED, Trigger.KEY_TYPE]

@@ -1,4 +1,4 @@
-"""The content of each certificate, for any inventory."""
+"""The *profiles* of a node: the names and usages of its server, peer and client certificates, for any inventory."""
 
 from __future__ import annotations
 
@@ -14,10 +14,11 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PkiSpe
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.pki.profiles import Kind, Profile, common_name, node_profiles, split_names
 
-NODE = NodeSpec("kube-node1", "bastion-alias", address="10.0.0.11")
+NODE = NodeSpec("kube-node1", "bastion-alias", address="10.0.0.11")  # the SSH alias is in no certificate
 
 
 def _profiles(node: NodeSpec, pki: PkiSpec | None = None) -> dict[Kind, Profile]:
+    """Return the profiles of `node`, in a cluster of two."""
     others = (NodeSpec("kube-node2", "10.0.0.12", address="10.0.0.12"),)
     cluster = ClusterSpec(
         "demo", Version(3, 6, 14), (node, *others), Path("inventory.yaml"), pki=pki or PkiSpec()
@@ -121,8 +122,9 @@ def test_names_are_split_into_dns_and_ip_without_duplicates(
     addresses: list[ipaddress.IPv4Address | ipaddress.IPv6Address], words: list[str]
 ) -> None:
     texts = [*map(str, addresses), *words]
-    dns, ips = split_names(texts + texts)
+    dns, ips = split_names(texts + texts)  # each name comes twice
     assert list(dns) == list(dict.fromkeys(words))
-    specific = [a for a in addresses if not a.is_unspecified]
-    assert {str(a) for a in ips} == {str(a).partition("%")[0] for a in specific}
+    # 0.0.0.0 and :: are dropped, and so is the zone of an IPv6 address, such as `%eth0`.
+    specific = [address for address in addresses if not address.is_unspecified]
+    assert {str(ip) for ip in ips} == {str(address).partition("%")[0] for address in specific}
     assert len(ips) == len(set(ips))

@@ -1,4 +1,9 @@
-"""CAs are replaced in three phases, each of which is an ordinary generation."""
+"""CAs are replaced in three phases: trust both CAs, issue new leaves, trust only the new CA.
+
+A *leaf* is a node's certificate: each of three nodes has three. A *generation* is one saved set of leaves and of the *CA
+bundles* that the members trust. Each phase is an ordinary generation, whose `rotation` names the phase and the `other`
+CAs, those that do not sign. `store` begins with its first generation. By default, each port has its own CA.
+"""
 
 from __future__ import annotations
 
@@ -32,9 +37,9 @@ def load_generation(store: Store) -> Generation:
     return generation
 
 
-def trusts(members: Generation, issued: Generation) -> bool:
-    """Return whether the CA bundles of `members` accept every leaf of `issued`."""
-    bundles = {kind: members.peer_ca_bundle if kind is Kind.PEER else members.ca_bundle for kind in Kind}
+def trusts(trusting: Generation, issued: Generation) -> bool:
+    """Return whether the CA bundles of `trusting` accept every leaf of `issued`."""
+    bundles = {kind: trusting.peer_ca_bundle if kind is Kind.PEER else trusting.ca_bundle for kind in Kind}
     return all(leaf.trusted_by(bundles[kind]) for (_, kind), leaf in issued.leaves.items())
 
 
@@ -59,13 +64,13 @@ def test_only_adjacent_rotation_states_trust_each_other(
     cluster: ClusterSpec, store: Store, pki: PkiSpec
 ) -> None:
     cluster = replace(cluster, pki=pki)
-    if pki == SHARED_CA:
+    if pki == SHARED_CA:  # the fixture's store has two CAs, so make another
         store = Store(store.root.parent / "same")
         store.save(store.prepare(cluster, NOW))
 
     generations = run_rotation(store, cluster)
 
-    before, both, new, last, after = generations
+    before, both, new, only_new, after = generations
     for one, other in itertools.pairwise(generations):
         assert trusts(one, other)
         assert trusts(other, one)
@@ -73,8 +78,8 @@ def test_only_adjacent_rotation_states_trust_each_other(
     assert not trusts(after, both)
     assert both.leaves == before.leaves
     assert not set(new.leaves.values()) & set(both.leaves.values())
-    assert after.leaves == last.leaves == new.leaves
-    assert (after.ca_bundle, after.peer_ca_bundle) == (last.ca_bundle, last.peer_ca_bundle)
+    assert after.leaves == only_new.leaves == new.leaves
+    assert (after.ca_bundle, after.peer_ca_bundle) == (only_new.ca_bundle, only_new.peer_ca_bundle)
     assert before.token == new.token == after.token
     assert [each.rotation.state if each.rotation else None for each in generations] == [
         None,
@@ -86,8 +91,8 @@ def test_only_adjacent_rotation_states_trust_each_other(
 
 
 def test_old_and_new_cas_are_known_in_every_rotation_state(cluster: ClusterSpec, store: Store) -> None:
-    before, both, new, last, after = run_rotation(store, cluster)
-    for state in (both, new, last):
+    before, both, new, only_new, after = run_rotation(store, cluster)
+    for state in (both, new, only_new):
         assert rotation.old_and_new(state) == (before.authorities, after.authorities)
         assert rotation.ports_being_replaced(state) == rotation.BOTH
     for state in (before, after):
@@ -95,7 +100,7 @@ def test_old_and_new_cas_are_known_in_every_rotation_state(cluster: ClusterSpec,
             rotation.old_and_new(state)
         assert rotation.ports_being_replaced(state) == frozenset()
     assert both.authorities == before.authorities
-    assert new.authorities == last.authorities == after.authorities
+    assert new.authorities == only_new.authorities == after.authorities
     assert new.rotation is not None
     assert new.rotation.other == before.authorities  # `other` is the pair of CAs that does not sign
 
@@ -121,12 +126,10 @@ def test_rotating_one_ca_leaves_the_other_ca_unchanged(
 
 def test_each_rotation_state_lists_its_changes(cluster: ClusterSpec, store: Store) -> None:
     both = rotation.trust_both(load_generation(store), cluster, NOW)
-    assert (
-        sum("(new, trusted in addition to the old one)" in line for line in both.change_lines)
-        == len(both.change_lines)
-        == 2
-    )
+    assert len(both.change_lines) == 2  # one for each CA
+    assert all("(new, trusted in addition to the old one)" in line for line in both.change_lines)
 
+    # Clearing `unsaved_changes` stands in for a save, so that each phase lists only its own changes.
     new = renew_leaves(rotation.next_ca_state(replace(both, unsaved_changes=())), cluster, NOW)
     assert sum("(signs from now on)" in line for line in new.change_lines) == 2
     assert sum("issuer changed: " in line for line in new.change_lines) == 9
@@ -152,7 +155,7 @@ def test_expired_cas_are_replaced_at_once(cluster: ClusterSpec, store: Store, pk
     store = Store(store.root.parent / "short")
     store.save(store.prepare(cluster, NOW))
     before = load_generation(store)
-    late = NOW + timedelta(days=101)
+    late = NOW + timedelta(days=101)  # a day after the CAs expire
     assert rotation.expired_ports(before.authorities, late - timedelta(days=2)) == frozenset()
     assert rotation.expired_ports(before.authorities, late) == rotation.BOTH
 
@@ -172,7 +175,7 @@ def test_expired_cas_are_replaced_at_once(cluster: ClusterSpec, store: Store, pk
 def expiring_rotation(
     cluster: ClusterSpec, store: Store, which: Which
 ) -> tuple[ClusterSpec, Store, datetime]:
-    """Return a cluster, its store, and the day after its first CAs expire. The replacement of one CA began on day 50."""
+    """Return a cluster, its store, and the day after its first CAs expire. The replacement of `which` began on day 50."""
     cluster = replace(cluster, pki=PkiSpec(ca_days=100, leaf_days=90))
     store = Store(store.root.parent / "aging")
     store.save(store.prepare(cluster, NOW))
@@ -211,6 +214,7 @@ def test_valid_ca_is_kept_when_the_other_ca_has_expired(
     other: Which = "peer" if which == "client" else "client"
     assert rotation.expired_ports(before.authorities, late) == {other}
     after = rotation.replace_at_once(before, cluster, late)
+    # Only the CA that was replaced in time is kept.
     assert (after.authorities.client == before.authorities.client) is (which == "client")
     assert (after.authorities.peer == before.authorities.peer) is (which == "peer")
     assert sum("(new, used immediately" in line for line in after.change_lines) == 1
@@ -227,7 +231,7 @@ def test_rotation_state_round_trips_through_the_store(cluster: ClusterSpec, stor
     meta = json.loads((store.root / "current" / "generation.json").read_text())
     assert (meta["signs"], meta["rotation"]) == ("0001", {"state": "trust-both", "other": "0002"})
 
-    # In state 2, the two CAs swap their roles.
+    # In the second phase, the two CAs swap their roles. "0001" and "0002" are their folders in ca/.
     store.save(renew_leaves(rotation.next_ca_state(again), cluster, NOW))
     meta = json.loads((store.root / "current" / "generation.json").read_text())
     assert (meta["signs"], meta["rotation"]) == ("0002", {"state": "new-leaves", "other": "0001"})
@@ -269,6 +273,7 @@ def test_former_returns_the_previous_state_which_can_be_saved(cluster: ClusterSp
     with pytest.raises(Refused, match="has no earlier certificates"):
         store.require_former()
 
+    # The generations are 0001 (`first`), 0002 (`both`), 0003 (`new`), 0004 (only the new CA) and 0005 (finished).
     first, both, new, *_ = run_rotation(store, cluster)
     back = store.require_former()
     # Generation 0004 is skipped: it has the same certificates as the current one, 0005.
@@ -278,6 +283,7 @@ def test_former_returns_the_previous_state_which_can_be_saved(cluster: ClusterSp
     store.save(back)
     assert (store.root / "current").readlink() == Path("generations/0006")
     assert load_generation(store).rotation == new.rotation
+    # A second rollback would return to 0005, in which no CA is being replaced.
     assert store.require_former().rotation is None
     assert dict(first.leaves) == dict(both.leaves)
 
@@ -298,9 +304,9 @@ def test_rollback_is_refused_after_another_run_changed_the_store(cluster: Cluste
         store.save(back)
 
 
-def _kill_save(store: Store, generation: Generation, change: int) -> int:
-    """Save in a child that kills itself before disk change number `change`, and return its wait status."""
-    return killed_at(change, lambda: store.save(generation))
+def _kill_save(store: Store, generation: Generation, kill_point: int) -> int:
+    """Save in a child that kills itself before disk change number `kill_point`, and return its wait status."""
+    return killed_at(kill_point, lambda: store.save(generation))
 
 
 @pytest.mark.long
@@ -311,15 +317,16 @@ def test_killed_save_leaves_the_old_or_the_new_rotation_state(
 ) -> None:
     cluster = replace(cluster, nodes=NODES[:1])
     outcomes = set()
-    for change in itertools.count():
-        store = Store(store.root.parent / f"killed-{begun}-{change}")
+    # Kill the save before its first change of the disk, then before its second, until a run ends by itself.
+    for kill_point in itertools.count():
+        store = Store(store.root.parent / f"killed-{begun}-{kill_point}")
         store.save(store.prepare(cluster, NOW))
         to_save = rotation.trust_both(load_generation(store), cluster, NOW)
         for _ in range(begun):
             store.save(to_save)
             to_save = renew_leaves(rotation.next_ca_state(load_generation(store)), cluster, NOW)
 
-        status = _kill_save(store, to_save, change)
+        status = _kill_save(store, to_save, kill_point)
 
         loaded = load_generation(store)
         assert trusts(loaded, loaded)
@@ -327,7 +334,7 @@ def test_killed_save_leaves_the_old_or_the_new_rotation_state(
         outcomes.add(loaded.rotation.state if loaded.rotation else None)
 
         # The replacement can be finished.
-        if loaded.rotation is None and begun < 2:
+        if loaded.rotation is None and begun < 2:  # the killed save has not even begun the replacement
             loaded = rotation.trust_both(loaded, cluster, NOW)
             store.save(loaded)
         while load_generation(store).rotation:

@@ -1,4 +1,9 @@
-"""Sealed CA keys are decrypted only to sign, need the passphrase once, and never remain both sealed and plain."""
+"""Sealed CA keys are decrypted only to sign, need the passphrase once, and never remain both sealed and plain.
+
+A *sealed* key is encrypted with age, for a passphrase or for recipients. `prepare` does not decrypt it: it gives
+placeholders for the nine leaves, which `sign_pending` then signs. A `PassphraseTypist` plays the person at the prompt,
+and lists the prompts in `asked`. In `get("of x")`, the words complete "the passphrase …" in messages.
+"""
 
 from __future__ import annotations
 
@@ -56,11 +61,13 @@ def identity(tmp_path: Path) -> Path:
 
 
 def recipient(identity: Path) -> str:
+    """Return the public key from the second line of an identity file."""
     return identity.read_text().splitlines()[1].rpartition(" ")[2]
 
 
 @pytest.fixture
 def age(identity: Path) -> CaKeySpec:
+    """Return the protection that seals CA keys for that identity."""
     return CaKeySpec("age", recipients=(recipient(identity),), identity=identity)
 
 
@@ -105,9 +112,9 @@ def test_a_passphrase_is_asked_once_and_only_to_sign(cluster: ClusterSpec) -> No
     assert after is not None
     assert before.ca_bundle == after.ca_bundle
     assert all(after.authorities.client.has_signed(leaf.certificate) for leaf in after.leaves.values())
-    assert not {leaf.serial for leaf in before.leaves.values()} & {
-        leaf.serial for leaf in after.leaves.values()
-    }
+    old_serials = {leaf.serial for leaf in before.leaves.values()}
+    new_serials = {leaf.serial for leaf in after.leaves.values()}
+    assert not old_serials & new_serials
 
 
 def test_placeholder_certificates_cannot_be_saved(cluster: ClusterSpec, age: CaKeySpec) -> None:
@@ -143,6 +150,7 @@ def test_passphrase_is_read_from_environment_or_file_descriptor(monkeypatch: pyt
     os.write(writer, b"from afar\n")
     os.close(writer)
     source = Passphrase(f"fd:{reader}")
+    # The pipe is read only once. Even `of_each`, which at a prompt would ask again for each file, gets the same answer.
     assert source.get("of x") == source.get("of y") == source.of_each("of z") == Secret(b"from afar")
     os.close(reader)
     with pytest.raises(UsageError, match=f"file descriptor {reader}: Bad file descriptor"):
@@ -157,7 +165,7 @@ def test_file_descriptor_not_open_at_startup_is_never_read(tmp_path: Path) -> No
     number = os.dup(ours)  # find a number that is free when the keyring is made
     os.close(number)
     keys = Keyring(CaKeySpec("passphrase", f"fd:{number}"))
-    os.dup2(ours, number)
+    os.dup2(ours, number)  # now that number is one of our own files
     with pytest.raises(UsageError, match=f"file descriptor {number}: Bad file descriptor") as caught:
         keys.passphrase.get("of x")
     assert caught.value.hint == f"for example: … {number}< FILE"
@@ -182,6 +190,7 @@ def test_missing_passphrase_names_the_setting_or_flag(monkeypatch: pytest.Monkey
         with pytest.raises(UsageError) as caught:
             source.get("of x")
         assert "with `pki.ca_key.passphrase`" in caught.value.hint
+        # `by` names what has chosen the source: here a flag, and not the inventory.
         with pytest.raises(UsageError) as flagged:
             replace(source, by="--passphrase").of_each("of x")
         assert "with --passphrase" in flagged.value.hint
@@ -201,6 +210,7 @@ def test_file_path_as_recipient_is_refused_with_a_hint(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_passphrase_encryption_has_a_work_factor_above_10(monkeypatch: pytest.MonkeyPatch) -> None:
+    # Use the real encryption, which other tests replace, and encrypt only once.
     monkeypatch.setattr(pyrage.passphrase, "encrypt", age_file.REAL_ENCRYPT)
     monkeypatch.setattr(keyring, "SEALINGS", 1)
     sealed = encrypt(Secret(b"a key"), Secret(b"correct horse"))
@@ -211,29 +221,34 @@ def test_passphrase_encryption_has_a_work_factor_above_10(monkeypatch: pytest.Mo
 
 # Encryption is tried three times at most, and ends at the first work factor of 15 or more.
 @pytest.mark.parametrize(
-    ("factors", "best", "unused"),
-    [((18, 9), 18, 1), ((11, 15, 9), 15, 1), ((11, 13, 12, 20), 13, 1)],
-    ids=["the first is enough", "the second is enough", "the best of three"],
+    ("factors", "best", "unused"),  # the work factor of each try; the one that is kept; the tries not needed
+    [
+        pytest.param((18, 9), 18, 1, id="the first is enough"),
+        pytest.param((11, 15, 9), 15, 1, id="the second is enough"),
+        pytest.param((11, 13, 12, 20), 13, 1, id="the best of three"),
+    ],
 )
 def test_encryption_is_retried_for_a_higher_work_factor(
     monkeypatch: pytest.MonkeyPatch, factors: tuple[int, ...], best: int, unused: int
 ) -> None:
+    # Each fake file has only the header of an age file, which names scrypt's work factor.
     files = [b"age-encryption.org/v1\n-> scrypt salt %d\nkey\n" % work for work in factors]
     monkeypatch.setattr(pyrage.passphrase, "encrypt", lambda content, passphrase: files.pop(0))
     assert keyring.work_factor(encrypt(Secret(b"a key"), Secret(b"horse"))) == best
     assert len(files) == unused
 
 
+# The library reports excessive work if this computer is busy. A decryption is tried five times (`TRIES`).
 @pytest.mark.parametrize("failures", [2, 9])
 def test_excessive_work_error_is_retried_then_reported_as_busy(
     monkeypatch: pytest.MonkeyPatch, failures: int
 ) -> None:
     monkeypatch.setattr(keyring, "PAUSE", 0.0)
-    answers = [pyrage.DecryptError("Excessive work parameter for passphrase.")] * failures
+    errors = [pyrage.DecryptError("Excessive work parameter for passphrase.")] * failures
 
     def decrypt(content: bytes, passphrase: str) -> bytes:
-        if answers:
-            raise answers.pop()
+        if errors:
+            raise errors.pop()
         return b"key"
 
     monkeypatch.setattr(pyrage.passphrase, "decrypt", decrypt)
@@ -255,10 +270,10 @@ def test_only_the_matching_age_identity_decrypts_the_ca_key(
     # Another identity can neither sign nor create a CA.
     other = tmp_path / "other.txt"
     other.write_text(str(pyrage.x25519.Identity.generate()))
-    strange = with_ca_key(cluster, replace(age, identity=other))
+    with_other_identity = with_ca_key(cluster, replace(age, identity=other))
     with pytest.raises(UsageError, match=r"the identity .*other\.txt is wrong"):
-        save(open_store(strange), strange, RENEW_ALL)
-    fresh = replace(strange, name="fresh")
+        save(open_store(with_other_identity), with_other_identity, RENEW_ALL)
+    fresh = replace(with_other_identity, name="fresh")
     with pytest.raises(UsageError, match=r"the identity .*other\.txt is wrong"):
         save(open_store(fresh), fresh)
     assert not list(Store.beside(fresh).root.glob("ca/*"))
@@ -291,6 +306,7 @@ def test_certs_init_changes_key_protection_and_keeps_the_cas(cluster: ClusterSpe
     assert reinit(cluster) == []
 
     # From plain to age, to a passphrase, and back to plain.
+    # The passphrase's spec keeps the identity, which must decrypt the key of the step before.
     passphrase = CaKeySpec("passphrase", identity=age.identity)
     for spec in (age, passphrase, CaKeySpec()):
         desired = with_ca_key(cluster, spec, peer_ca="same")
@@ -299,7 +315,7 @@ def test_certs_init_changes_key_protection_and_keeps_the_cas(cluster: ClusterSpe
         suffix = "key" if spec.protect == "none" else "key.age"
         assert {path.name for path in Store.beside(desired).root.glob("ca/0001/*key*")} == {f"ca.{suffix}"}
         assert reinit(desired) == []
-        if spec is not passphrase:
+        if spec is not passphrase:  # signing with that would need a person
             save(open_store(desired), desired, RENEW_ALL)
 
     after = open_store(cluster).load()
@@ -315,21 +331,24 @@ def test_certs_init_changes_key_protection_and_keeps_the_cas(cluster: ClusterSpe
 @pytest.mark.long
 def test_sealing_killed_anywhere_loses_no_key(cluster: ClusterSpec, age: CaKeySpec) -> None:
     sealed = with_ca_key(cluster, age)
-    for change in itertools.count():
-        cluster = replace(cluster, name=f"killed-{change}")
+    # Kill `certs.init` before its first change of the disk, then before its second, until a run ends by itself.
+    for kill_point in itertools.count():
+        cluster = replace(cluster, name=f"killed-{kill_point}")
         sealed = replace(sealed, name=cluster.name)
         save(open_store(cluster), cluster)
-        status = killed_at(change, partial(reinit, sealed, None))
+        status = killed_at(kill_point, partial(reinit, sealed, None))
+        # Whatever the kill has left, the CAs can still sign, and a second run seals the rest.
         save(open_store(sealed), sealed, RENEW_ALL)
         reinit(sealed)
         root = Store.beside(sealed).root
-        assert {path.name for path in root.glob("ca/0001/*key*")} == {"ca.key.age", "peer-ca.key.age"}, change
-        assert not list(root.rglob(".partial-*")), change
+        key_files = {path.name for path in root.glob("ca/0001/*key*")}
+        assert key_files == {"ca.key.age", "peer-ca.key.age"}, kill_point
+        assert not list(root.rglob(".partial-*")), kill_point
         save(open_store(sealed), sealed, RENEW_ALL)
         if not os.WIFSIGNALED(status):
             break
     assert os.waitstatus_to_exitcode(status) == 0
-    assert change > 8  # the loop has really killed it at many places
+    assert kill_point > 8  # the loop has really killed it at many places
 
 
 def test_key_protection_that_differs_from_the_inventory_gives_a_warning(cluster: ClusterSpec) -> None:

@@ -1,4 +1,9 @@
-"""What the store keeps, when it issues certificates, and how it reports damage."""
+"""What the store keeps, when it issues certificates, and how it reports damage.
+
+A *generation* is one saved set of certificates, and the link `current` points to the one in use. `prepare` computes the
+next without writing, and its `change_lines` say what is new. `store` begins with a first generation for three nodes, each
+with three *leaves* (server, peer, client) of 365 days. The *token* identifies the cluster; `destroy` makes a new one.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +44,7 @@ def test_first_prepare_issues_and_lists_all_certificates(cluster: ClusterSpec) -
         "client certificate for n1 (new)",
     )
     assert len(generation.change_lines) == 11  # two CAs, and three leaves for each of three nodes
-    assert list(cluster.source.parent.iterdir()) == []
+    assert list(cluster.source.parent.iterdir()) == []  # nothing was written
 
 
 def test_saved_generation_loads_unchanged(cluster: ClusterSpec) -> None:
@@ -115,7 +120,7 @@ def test_changed_names_renew_exactly_the_leaves_concerned(store: Store, cluster:
         "server certificate for n2 (names changed: +n2.example)",
         "peer certificate for n2 (names changed: +n2.example)",
     )
-    renewed = {slot for slot in before.leaves if before.leaves[slot].serial != after.leaves[slot].serial}
+    renewed = {key for key in before.leaves if before.leaves[key].serial != after.leaves[key].serial}
     assert renewed == {("n2", Kind.SERVER), ("n2", Kind.PEER)}
     store.save(after)
     assert store.prepare(later, NOW).unsaved_changes == ()
@@ -136,6 +141,7 @@ def test_a_new_node_is_signed_by_the_existing_ca(store: Store, cluster: ClusterS
 def test_removing_a_node_issues_no_certificates(store: Store, cluster: ClusterSpec) -> None:
     smaller = replace(cluster, nodes=NODES[:2])
     assert store.prepare(smaller, NOW).unsaved_changes == ()
+    # The removed node's files go with the next generation.
     store.save(store.prepare(replace(smaller, pki=PkiSpec(names=("x.example",))), NOW))
     assert sorted(path.name for path in (store.root / "current").iterdir() if path.is_dir()) == ["n1", "n2"]
 
@@ -162,6 +168,7 @@ def test_expired_leaves_are_replaced_and_expiring_ones_on_demand(store: Store, c
 
 
 def test_leaf_shortened_to_the_ca_expiry_is_reported(store: Store, cluster: ClusterSpec) -> None:
+    # The CA is valid for 3650 days, so it has only 150 left.
     line = store.prepare(cluster, NOW + timedelta(days=3500)).change_lines[0]
     assert line.endswith("(expired on 2031-05-17; valid only until 2040-05-14, when its CA expires)")
 
@@ -188,14 +195,14 @@ def test_a_new_token_is_a_change_and_keeps_the_cas(store: Store, cluster: Cluste
     loaded = store.load()
     after = store.prepare(cluster, NOW)
     assert loaded is not None
-    assert (loaded.credentials, loaded.leaves) == ({}, {})
+    assert (loaded.credentials, loaded.leaves) == ({}, {})  # a new token drops all leaves
     assert loaded.token == after.token != before.token
     assert after.node_files("n1")["peer-ca.crt"] == before.node_files("n1")["peer-ca.crt"]
     assert len(after.change_lines) == 9
 
 
 def test_only_the_last_four_generations_are_kept(store: Store, cluster: ClusterSpec) -> None:
-    for number in range(5):
+    for number in range(5):  # generations 0002 to 0006
         store.save(store.prepare(replace(cluster, pki=PkiSpec(names=(f"x{number}.example",))), NOW))
     names = sorted(path.name for path in (store.root / "generations").iterdir())
     assert names == ["0003", "0004", "0005", "0006"]
@@ -230,6 +237,7 @@ def test_no_file_is_accessible_to_others_during_a_save(cluster: ClusterSpec) -> 
     exposed: list[Path] = []
 
     def find_exposed_files(_: str) -> None:
+        """Note the files that others could access. This runs before each change of the disk."""
         for path in cluster.source.parent.rglob("*"):
             try:
                 mode = path.lstat().st_mode
@@ -252,6 +260,7 @@ def test_files_are_synced_before_the_current_link_is_switched(cluster: ClusterSp
     log: list[str] = []
     root = Store.beside(cluster).root
     store = Store(root)
+    # The log gets lines such as "write PATH", "mkdir PATH", "fsync PATH" and "rename OLD NEW".
     with before_each_change(log.append):
         store.save(store.prepare(cluster, NOW))
 
@@ -264,6 +273,7 @@ def test_files_are_synced_before_the_current_link_is_switched(cluster: ClusterSp
 
     # .gitignore; two CAs with their keys; generation.json and two bundles; .crt, .key and .csr of nine leaves.
     assert len(written) == 1 + 4 + 3 + 27
+    # Before the switch, every file and temporary folder is synced, and so are their parents. The switch is synced next.
     assert written | {path for path in folders if ".partial-" in path} <= synced
     assert {f"{root}/ca", f"{root}/generations", str(root)} <= synced
     assert log[switch_at + 1] == f"fsync {root}"
@@ -293,7 +303,10 @@ def count_calls(act: Callable[[], object]) -> int:
 def test_preparing_three_nodes_stays_within_the_call_budget(
     store: Store, cluster: ClusterSpec, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Two CAs and nine leaves take 7400 calls and one key each (8 ms). An unchanged store takes 3600 and no key (4 ms)."""
+    """The budgets are about twice what was measured.
+
+    Making two CAs and nine leaves took 7400 calls and 11 keys (8 ms). An unchanged store took 3600 calls and no key (4 ms).
+    """
     new_keys = list[str]()
 
     def recording_new_key(kind):

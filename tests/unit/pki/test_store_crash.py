@@ -1,4 +1,9 @@
-"""After a kill at any moment, or two concurrent runs, the store loads and holds one complete state."""
+"""After a kill at any moment, or two concurrent runs, the store loads and holds one complete state.
+
+`killed_at(kill_point, work)` runs `work` in a child, which kills itself before the disk change with that number. Each
+loop tries one kill point after another, until the child ends by itself. Temporary files are named `.partial-*`.
+The *register* lists the certificates that were issued for applications.
+"""
 
 from __future__ import annotations
 
@@ -29,31 +34,31 @@ def cluster(tmp_path: Path) -> ClusterSpec:
     return ClusterSpec("demo", Version(3, 6, 14), NODES, tmp_path / "inventory.yaml")
 
 
-def _kill_save(store: Store, cluster: ClusterSpec, change: int) -> int:
-    """Save in a child that kills itself before disk change number `change`, and return its wait status."""
+def _kill_save(store: Store, cluster: ClusterSpec, kill_point: int) -> int:
+    """Save in a child that kills itself at this kill point, and return its wait status."""
     generation = store.prepare(cluster, NOW)
-    return killed_at(change, lambda: store.save(generation))
+    return killed_at(kill_point, lambda: store.save(generation))
 
 
 @pytest.mark.long
 def test_a_first_save_killed_anywhere_is_finished_by_the_next_run(cluster: ClusterSpec) -> None:
     certs = Store.beside(cluster).root.parent
     first = Store(certs / "first").prepare(cluster, NOW)
-    for change in itertools.count():
-        store = Store(certs / f"killed-{change}")
-        status = killed_at(change, lambda: store.save(first))  # noqa: B023 (called at once)
+    for kill_point in itertools.count():
+        store = Store(certs / f"killed-{kill_point}")
+        status = killed_at(kill_point, lambda: store.save(first))  # noqa: B023 (called at once)
         saved_cas = [path.read_bytes() for path in store.root.glob("ca/0001/ca.crt")]
         again = store.prepare(cluster, NOW)
         # A CA that reached the disk is used again.
-        assert [again.ca_bundle] == saved_cas or not saved_cas, change
+        assert not saved_cas or saved_cas == [again.ca_bundle], kill_point
         store.save(again)
-        assert [path.name for path in (store.root / "ca").iterdir()] == ["0001"], change
-        assert not list(store.root.rglob(".partial-*")), change
-        assert store.prepare(cluster, NOW).unsaved_changes == (), change
+        assert [path.name for path in (store.root / "ca").iterdir()] == ["0001"], kill_point
+        assert not list(store.root.rglob(".partial-*")), kill_point
+        assert store.prepare(cluster, NOW).unsaved_changes == (), kill_point
         if not os.WIFSIGNALED(status):
             break
     assert os.waitstatus_to_exitcode(status) == 0
-    assert change > 40  # the loop has really killed it at many places
+    assert kill_point > 40  # the loop has really killed it at many places
 
 
 @pytest.mark.long
@@ -61,27 +66,27 @@ def test_a_later_save_killed_anywhere_leaves_the_old_state_or_the_new(cluster: C
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))
     outcomes = set()
-    for change in itertools.count():
-        desired = replace(cluster, pki=PkiSpec(names=(f"x{change}.example",)))
+    for kill_point in itertools.count():
+        # A new name makes each round issue new certificates.
+        desired = replace(cluster, pki=PkiSpec(names=(f"x{kill_point}.example",)))
         before = store.load()
-        status = _kill_save(store, desired, change)
+        status = _kill_save(store, desired, kill_point)
         after = store.load()
         again = store.prepare(desired, NOW)
         assert before is not None
         assert after is not None
         assert (after.token, after.ca_bundle) == (before.token, before.ca_bundle)
         has_old_files = [after.node_files(node.name) == before.node_files(node.name) for node in NODES]
-        assert len(set(has_old_files)) == 1, change  # all nodes have their old files, or none has
-        assert bool(again.unsaved_changes) is has_old_files[0], (
-            change
-        )  # work is left exactly if the old state stayed
-        outcomes.add(has_old_files[0])
+        assert len(set(has_old_files)) == 1, kill_point  # all nodes have their old files, or none has
+        kept_old_state = has_old_files[0]
+        assert bool(again.unsaved_changes) is kept_old_state, kill_point  # only then is work left
+        outcomes.add(kept_old_state)
         store.save(again)
         assert store.prepare(desired, NOW).unsaved_changes == ()
         if not os.WIFSIGNALED(status):
             break
     assert os.waitstatus_to_exitcode(status) == 0
-    assert change > 20  # the loop has really killed it at many places
+    assert kill_point > 20  # the loop has really killed it at many places
     assert outcomes == {True, False}
 
 
@@ -108,6 +113,7 @@ except Refused as refused:
 
 
 def test_two_first_deploys_at_once_make_one_ca(cluster: ClusterSpec) -> None:
+    """Four processes race. Each has prepared its own CA and token, and only one may save them."""
     store = Store.beside(cluster)
     racers = [start_script(RACER, str(store.root)) for _ in range(4)]
     for racer in racers:
@@ -118,6 +124,7 @@ def test_two_first_deploys_at_once_make_one_ca(cluster: ClusterSpec) -> None:
         racer.stdin.write("go\n")
         racer.stdin.flush()
 
+    # Each prints "saved TOKEN" or "refused MESSAGE".
     outputs = [racer.communicate(timeout=PATIENCE)[0].split(maxsplit=1) for racer in racers]
     winners = [rest.strip() for word, rest in outputs if word == "saved"]
     assert len(winners) == 1, outputs
@@ -135,6 +142,7 @@ def test_second_writer_is_refused_during_a_save(cluster: ClusterSpec) -> None:
     refusals: list[str] = []
 
     def intrude(_: str) -> None:
+        """Try to save `other`. This runs before each disk change of the first save."""
         assert store.load() is not None
         with pytest.raises(Refused) as caught:
             store.save(other)
@@ -147,9 +155,9 @@ def test_second_writer_is_refused_during_a_save(cluster: ClusterSpec) -> None:
     assert all("another process is changing these certificates" in message for message in refusals)
 
 
-def _kill_register(store: Store, files: Mapping[str, bytes], change: int) -> int:
-    """Register a certificate in a child that kills itself before that disk change, and return its wait status."""
-    return killed_at(change, lambda: store.append(files))
+def _kill_register(store: Store, files: Mapping[str, bytes], kill_point: int) -> int:
+    """Register a certificate in a child that kills itself at this kill point, and return its wait status."""
+    return killed_at(kill_point, lambda: store.append(files))
 
 
 def test_killed_write_of_a_register_entry_is_all_or_nothing(cluster: ClusterSpec) -> None:
@@ -157,15 +165,15 @@ def test_killed_write_of_a_register_entry_is_all_or_nothing(cluster: ClusterSpec
     store.save(store.prepare(cluster, NOW))
     generation = store.load()
     issued = issue(cluster, IssueOptions("app"), NOW).certificate
-    for change in itertools.count():
+    for kill_point in itertools.count():
         before = len(read_register(store.root))
-        status = _kill_register(store, entry_files(issued), change)
+        status = _kill_register(store, entry_files(issued), kill_point)
         after = read_register(store.root)
-        assert len(after) - before in (0, 1), change
+        assert len(after) - before in (0, 1), kill_point
         assert {entry.leaf.serial for entry in after} == {issued.leaf.serial}
         assert store.load() == generation
         if not os.WIFSIGNALED(status):
             break
     assert os.waitstatus_to_exitcode(status) == 0
-    assert change > 5  # the loop has really killed it at several places
+    assert kill_point > 5  # the loop has really killed it at several places
     assert not list(store.root.rglob(".partial-*"))

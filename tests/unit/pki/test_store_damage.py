@@ -1,4 +1,8 @@
-"""A damaged, moved or unwritable store is reported, and never silently worked around."""
+"""A damaged, moved or unwritable store is reported, and never silently worked around.
+
+`store` has certificates for n1 to n3. Its CAs are in ca/0001. The link `current` points to generations/0001, which has a
+folder of *leaves* (certificates) for each node, the *bundles* of trusted CAs, and the *meta* file generation.json.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +36,7 @@ def _write(name: str, content: bytes) -> Callable[[Path], None]:
     return act
 
 
-def _swap_ca_keys(root: Path) -> None:
+def _overwrite_ca_key_with_peer_ca_key(root: Path) -> None:
     shutil.copy(root / "ca/0001/peer-ca.key", root / "ca/0001/ca.key")
 
 
@@ -65,7 +69,7 @@ DAMAGE = {
     "garbled CA key": (_write("ca/0001/peer-ca.key", b"zzz"), "peer-ca.crt or its key cannot be read"),
     "CA without certificate": (_delete("ca/0001/ca.crt"), "ca/0001/ca.crt is missing"),
     "peer CA without certificate": (_delete("ca/0001/peer-ca.crt"), "ca/0001/peer-ca.crt is missing"),
-    "foreign CA key": (_swap_ca_keys, "ca.key is not the key of ca.crt"),
+    "foreign CA key": (_overwrite_ca_key_with_peer_ca_key, "ca.key is not the key of ca.crt"),
     "leaf as CA": (_replace_ca_with_leaf, "ca.crt is not a CA certificate"),
     "no bundle": (_delete("current/peer-ca.crt"), "peer-ca.crt is missing"),
     "foreign bundle": (_write("current/ca.crt", b"zzz"), "ca.crt lacks the signing CA"),
@@ -96,7 +100,7 @@ def test_damage_is_named_with_file_and_fix_and_nothing_is_repaired(
 
 @pytest.mark.parametrize("file", ["ca/0001/ca.key", "ca/0001/peer-ca.key", "current/n1/server.key"])
 def test_a_key_open_to_others_is_refused(store: Store, cluster: ClusterSpec, file: str) -> None:
-    """OpenSSH does the same. The advised command also fixes all other keys that were copied the same way."""
+    """OpenSSH refuses such keys too. The advised command must fix all open keys, not only the one that was named."""
     before = store.prepare(cluster, NOW)
     (store.root / file).chmod(0o640)
     with pytest.raises(UsageError, match=r"accessible to other users \(mode 0640\)") as caught:
@@ -123,7 +127,7 @@ def test_a_lost_generation_is_issued_by_the_old_ca(store: Store, cluster: Cluste
     after = store.prepare(cluster, NOW)
     assert before is not None
     assert after.ca_bundle == before.ca_bundle
-    assert len(after.change_lines) == 9
+    assert len(after.change_lines) == 9  # three leaves for each of three nodes, and no CA
 
 
 def test_a_store_copied_without_its_link_is_read(store: Store, cluster: ClusterSpec) -> None:
@@ -155,6 +159,7 @@ def test_file_in_place_of_the_certs_folder_is_reported(cluster: ClusterSpec) -> 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become the other user of this test")
 def test_store_of_another_user_is_reported_with_a_chown_hint(store: Store, cluster: ClusterSpec) -> None:
     """This happens after one run with sudo. The error advises `chown`, without a traceback."""
+    # A child becomes another user, and sends its error back through a pipe.
     read, write = os.pipe()
     child = os.fork()
     if child == 0:
@@ -174,6 +179,7 @@ def test_store_of_another_user_is_reported_with_a_chown_hint(store: Store, clust
 
 def test_a_full_disk_leaves_the_old_state(store: Store, cluster: ClusterSpec) -> None:
     def fill_disk(change: str) -> None:
+        """Fail the first write of a file for n2. `change` describes a system call, such as "write PATH"."""
         if change.startswith("write") and "n2" in change:
             raise OSError(errno.ENOSPC, "No space left on device", change)
 

@@ -1,6 +1,7 @@
 """The canary's counts of gaps, stops and leaders, on a fake clock.
 
-The canary is a client that sends requests while a plan runs.
+The canary is a client that sends requests while a plan runs. A *gap* is the time between two acknowledged writes. A
+member's *stop* is its longest silence in seconds, or None if that is unknown. The clock starts at 100.
 """
 
 from __future__ import annotations
@@ -33,6 +34,7 @@ def tally(clock: Clock) -> Tally:
 
 
 def final_report(tally: Tally) -> CanaryReport:
+    """Return the report. `lost` and `why` are only passed through, and do not matter here."""
     return tally.report(lost=0, election_timeout=1.0, why="")
 
 
@@ -49,12 +51,13 @@ def test_the_longest_gap_is_between_two_acknowledgements(clock: Clock, tally: Ta
 def test_wait_for_the_first_write_counts_as_a_gap(clock: Clock, tally: Tally) -> None:
     tally.start_clock()
     clock.now = 102.5
-    tally.start_clock()
+    tally.start_clock()  # a second start changes nothing
     tally.count_write()
     assert final_report(tally).longest_gap == 2.5
 
 
 def test_open_gap_counts_only_after_a_failed_write(clock: Clock, tally: Tally) -> None:
+    """A gap is open while no write has followed it."""
     tally.count_write()
     clock.now = 105.0
     assert final_report(tally).longest_gap == 0.0
@@ -73,7 +76,7 @@ def test_downtime_counts_only_while_a_member_is_asked_and_silent(clock: Clock, t
     assert final_report(tally).stops["n1"] == 2.5  # since its last answer, at 103
     tally.record_answer("n1", term=2, leader=7)
     clock.now = 110.0
-    assert final_report(tally).stops["n1"] == 2.5
+    assert final_report(tally).stops["n1"] == 2.5  # the answer has ended the stop
 
 
 def test_downtime_of_an_unreachable_member_is_unknown(clock: Clock, tally: Tally) -> None:
@@ -95,6 +98,7 @@ def test_downtime_across_a_reboot_is_counted(clock, tally):
 
 
 def test_leaders_are_counted_by_their_terms(tally: Tally) -> None:
+    # The terms 2 and 3 each have a leader. n2's late answer about term 2 adds none.
     for node, term, leader in (("n1", 2, 7), ("n2", 2, 7), ("n1", 3, 8), ("n2", 2, 7), ("n2", 4, 0)):
         tally.record_answer(node, term, leader)
     assert final_report(tally).leader_changes == 1  # from 7 to 8; a leader of 0 means that none is known

@@ -1,4 +1,9 @@
-"""Gates are pure functions of one observation, and are tested on every possible state."""
+"""Gates are pure functions of one observation, and are tested on every possible state.
+
+A *gate* returns the reason why it is closed, or None if it holds. `cluster_state` makes a host n1, n2 and so on for each
+`Voter`. A member *serves* if it answers a linearizable read. In the tests' names, "why_silent" stands for `name_unhealthy`,
+"restarted" for `has_restarted`, "linked" for `has_all_links`, and "every" for `all_gates`.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +30,7 @@ KINDS = (
     Voter(alive=False, host=False),
     Voter(alive=False, started=False, host=False),
 )
-"""The kinds of voter: serving, down, never started, not in the inventory, or both of the last two."""
+"""The kinds of voter, in order: serving; down; never started; not in the inventory; never started and not in it."""
 
 
 def states(voters: int) -> Iterator[tuple[Voter, ...]]:
@@ -49,6 +54,7 @@ def test_learner_counts_as_serving_once_it_has_a_leader() -> None:
     state = cluster_state([Voter()] * 3)
     endpoint = state.hosts["n3"].endpoint
     assert endpoint
+    # A `leader` of 0 means that the learner knows none.
     for leader, why in ((endpoint.leader, None), (0, "n3: etcdserver: rpc not supported for learner")):
         learner = replace(
             state.hosts["n3"],
@@ -64,6 +70,7 @@ def test_removal_waits_until_members_have_been_up_long_enough() -> None:
     state = cluster_state([Voter(), Voter(), Voter(alive=False)])
 
     def with_ages(**ages: float | None) -> ClusterState:
+        """Return the state in which these members' processes are so many seconds old."""
         units = {name: replace(host.unit, age=ages.get(name)) for name, host in state.hosts.items()}
         return replace(
             state, hosts={name: replace(state.hosts[name], unit=unit) for name, unit in units.items()}
@@ -74,7 +81,7 @@ def test_removal_waits_until_members_have_been_up_long_enough() -> None:
     reason = conditions.up_long_enough(with_ages(n1=2.0, n2=4.5, n3=1.0))
     assert isinstance(reason, Transient)
     assert reason.startswith("n1 started 2 s ago, n2 started 4 s ago: ")
-    assert reason.seconds == conditions.MIN_UPTIME - 2
+    assert reason.seconds == conditions.MIN_UPTIME - 2  # the wait is for the youngest, n1
 
 
 # -- all_serve -------------------------------------------------------------------------------
@@ -131,7 +138,7 @@ def test_why_silent_gives_the_connection_error_of_an_unreachable_host() -> None:
 
 
 def is_outdated(unit: UnitState) -> bool:
-    """Whether a process was started before the change."""
+    """Whether a process was started before the change. Its `digest` stands for the settings that it started with."""
     return unit.digest != "new"
 
 
@@ -180,8 +187,8 @@ def test_restarted_needs_a_new_serving_and_caught_up_process(alive: bool, digest
     others = Voter(applied=applied)
     state = cluster_state([Voter(alive=alive, digest=digest), others, others])
     holds = conditions.has_restarted("n1", is_outdated)(state) is None
-    # n1 has applied 100 entries.
-    assert holds == (alive and digest == "new" and applied == 100)
+    is_caught_up = applied == 100  # n1 has applied 100 entries, the default
+    assert holds == (alive and digest == "new" and is_caught_up)
 
 
 def test_restarted_says_what_is_missing() -> None:
@@ -197,9 +204,12 @@ def test_restarted_says_what_is_missing() -> None:
     assert gate(with_host(old, "n1", failed)) == "n1: etcd is failed (failed, exit-code)"
 
     # A process that runs, but does not answer yet.
-    bare = replace(old.hosts["n1"], unit=UnitState("active", pid=7))
-    assert gate(with_host(old, "n1", bare)) is not None
+    not_answering = replace(old.hosts["n1"], unit=UnitState("active", pid=7))
+    assert gate(with_host(old, "n1", not_answering)) is not None
     assert gate(with_unreachable(old, "n1")) == "n1: timed out"
+
+
+# -- shows and has_all_links: the certificates that ports serve, and the links between peers --
 
 
 class Leaf(NamedTuple):

@@ -1,4 +1,8 @@
-"""A long task plans each part again just before it runs. Which of these new steps count as confirmed?"""
+"""A long task plans each part again just before it runs. Which of these new steps count as confirmed?
+
+`ConfirmedPlan(shown).admit(new)` returns the new plan, or refuses it. A removal is `RemoveMember(host, target)`: the host
+only sends the request, so it may change, but the target may not.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +21,7 @@ from etcdctl_remote.plan.steps.release import RewriteMembers
 
 
 def plan(*steps, accepted=()):
+    """Return a plan of one stage. Its safety check accepts the risks in `accepted`."""
     return Plan("a task", (Stage("A stage", steps, gate=permit_for_steps(steps, accepted=accepted)),))
 
 
@@ -27,6 +32,7 @@ def plan(*steps, accepted=()):
         (TakeOver("n1", "etcd.service"), GiveBack("n1", "etcd.service")),
         (LoadUnit("n1"), LoadUnit("n2")),
         (RestartEtcd("n1"), StartEtcd("n1")),
+        # A transfer of leadership comes with a restart, but only on the member that restarts.
         (RestartEtcd("n1"), MoveLeader("n2", to="n3", member_id=3, client=())),
         (
             RemoveMember("n1", target="n2", member_id=2, client=()),
@@ -68,6 +74,7 @@ def test_member_is_disturbed_only_as_often_as_was_shown():
 
 
 def test_announced_kind_of_step_does_not_admit_other_kinds():
+    """An announced kind of step may run although the confirmed plan does not list it."""
     with pytest.raises(Refused) as refused:
         ConfirmedPlan(plan(), announced=(StartEtcd,)).admit(plan(StartEtcd("n1"), RestartEtcd("n2")))
     assert list(refused.value.hosts) == ["n2"]

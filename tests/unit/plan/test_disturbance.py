@@ -1,6 +1,8 @@
 """Only gated steps may stop, restart, remove, promote, defragment or move a member, or transfer its leadership.
 
 The tests search the source and its scripts for such commands, and compare what they find with the lists below.
+
+A step is *gated* if the executor runs it only after the safety check, the gate.
 """
 
 from __future__ import annotations
@@ -99,6 +101,9 @@ OTHER_DISTURBERS = {
 }
 """The definitions, other than gated steps, that contain a command which disturbs a member. Each has its reason."""
 
+# The pattern's lines match, in turn: our helpers that stop or restart a unit; systemctl, unless it is advice with `sudo`;
+# methods that send such a request to a member; paths of etcd's JSON API; and etcdctl's `member`, `defrag` and
+# `move-leader`. Those three appear as Python arguments (`*client, "move-leader"`), or in a script (`move-leader "$2"`).
 DISTURBS = re.compile(
     r"""\bunits\.(stop|end|restart)\b | \bunits\ import\b | \.(stop|restart)_command\(
     | (?<!sudo\ )\bsystemctl\ (stop|restart|kill|try-restart|--no-block\ reboot)\b
@@ -129,7 +134,10 @@ def gated_step_names() -> set[str]:
 
 
 def _dummy_step(kind: type[Any]) -> Any:
-    needed = [field.name for field in fields(kind) if field.default is field.default_factory is MISSING]
+    """Return an instance with "n1" in every field that has no default."""
+    needed = [
+        field.name for field in fields(kind) if field.default is MISSING and field.default_factory is MISSING
+    ]
     return kind(**dict.fromkeys(needed, "n1"))
 
 
@@ -153,11 +161,16 @@ def _disturbers(path: Path) -> Iterator[str]:
     if not DISTURBS.search(_with_scripts(source)):
         return
     lines = [_with_scripts(line) for line in source.splitlines()]
-    entries = [(node, "\n".join(lines[node.lineno - 1 : node.end_lineno])) for node in tree_of(source).body]
-    command_constants = [name for node, text in entries for name in _constants(node) if DISTURBS.search(text)]
-    for node, text in entries:
-        uses = DISTURBS.search(text) or any(re.search(rf"\b{name}\b", text) for name in command_constants)
-        if uses and not _constants(node):
+    # Each top-level statement, with its text.
+    statements = [
+        (node, "\n".join(lines[node.lineno - 1 : node.end_lineno])) for node in tree_of(source).body
+    ]
+    command_constants = [
+        name for node, text in statements for name in _constants(node) if DISTURBS.search(text)
+    ]
+    for node, text in statements:
+        disturbs = DISTURBS.search(text) or any(re.search(rf"\b{name}\b", text) for name in command_constants)
+        if disturbs and not _constants(node):
             name = getattr(node, "name", text)
             yield f"units.{name}" if path.name == "units.py" else name
 
@@ -168,5 +181,6 @@ def _with_scripts(line: str) -> str:
 
 
 def _constants(node: ast.stmt) -> list[str]:
+    """Return the names that a statement assigns; none if it is no assignment."""
     targets = node.targets if isinstance(node, ast.Assign) else []
     return [target.id for target in targets if isinstance(target, ast.Name)]

@@ -1,4 +1,8 @@
-"""Running a plan: events, failures, interrupts; with the real fan-out and real threads."""
+"""Running a plan: events, failures, interrupts; with the real fan-out and real threads.
+
+`ExecutorHarness` runs stages on the fake hosts n1 to n3 with a fake clock, `time`, and collects the `events`.
+A `FunctionStep(host, title, work)` calls `work`, by default nothing. `CLOSED` is a condition that never holds.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +52,7 @@ def test_each_hosts_steps_are_reported_in_order() -> None:
         "start step 0", "done step 0", "start step 1", "done step 1", "start step 2", "done step 2",
         "start last", "done last",
     ]  # fmt: skip
-    assert harness.step_events("n2") == harness.step_events("n1")[:6]
+    assert harness.step_events("n2") == harness.step_events("n1")[:6]  # the same, without "last"
 
     stages = [event for event in harness.events if isinstance(event, StageStarted)]
     assert stages == [
@@ -63,6 +67,7 @@ def test_each_hosts_steps_are_reported_in_order() -> None:
 
 
 def test_hosts_run_a_stage_in_parallel() -> None:
+    # Each step waits for the two others, so the stage ends only if all three run at once.
     meeting = threading.Barrier(3, timeout=PATIENCE)
     steps = tuple(
         FunctionStep(name, "meet", lambda host, progress: void(meeting.wait())) for name in ("n1", "n2", "n3")
@@ -73,7 +78,7 @@ def test_hosts_run_a_stage_in_parallel() -> None:
 
 
 def void(_: object) -> None:
-    """Discard a value."""
+    """Discard a value, so that a lambda returns None, as a step's work must."""
 
 
 def test_transfer_progress_is_reported() -> None:
@@ -113,7 +118,7 @@ def test_broadcast_sends_an_event_to_every_listener() -> None:
 
 def test_a_failure_stops_the_next_stage_not_the_other_hosts() -> None:
     harness = ExecutorHarness()
-    slow = threading.Event()
+    slow = threading.Event()  # never set: n2 waits for 50 ms, so that it still works when n1 fails
     first = (
         FunctionStep("n1", "write", fail_with_full_disk),
         FunctionStep("n1", "never"),
@@ -173,6 +178,8 @@ def test_step_on_an_unconnected_host_fails_before_the_stage_starts() -> None:
 
 @pytest.mark.parametrize("where", ["observe", "tell", "sleep"])
 def test_an_interrupt_passes_through(where: str) -> None:
+    """Ctrl-C arrives in one of the executor's callbacks: while it observes, tells of an event, or sleeps."""
+
     def interrupt(*_: object) -> Any:
         raise KeyboardInterrupt
 
@@ -189,6 +196,7 @@ def test_an_interrupt_passes_through(where: str) -> None:
         executor.run_stages(Plan("p", (Stage("start", (FunctionStep("n1", "s"),), until=CLOSED),)))
 
 
+# A run in which the steps of two hosts each print "running" and then hang.
 HANGING_RUN_SCRIPT = r"""
 import os, signal, sys, time
 from etcdctl_remote.plan.execute import Executor
@@ -221,6 +229,8 @@ def test_ctrl_c_ends_a_stage_that_hangs() -> None:
     assert (process.returncode, rest) == (exit_codes.INTERRUPTED, "interrupted\n")
 
 
+# Raises KeyboardInterrupt at the worst moment: `Condition.wait` has released its lock, and will not take it back.
+# The `with` around that wait then fails with a RuntimeError, which must not hide the interrupt.
 INTERRUPT_AS_A_WAIT_RELEASES_ITS_LOCK = """
 import threading
 release = threading.Condition._release_save

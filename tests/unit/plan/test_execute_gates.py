@@ -2,6 +2,11 @@
 
 A stage's `gate` is asked before its steps, and its `until` after them. A `Permit` is the gate of a disturbing stage.
 An observation may open the next stage's gate only if it is less than a second old.
+
+A gate returns the reason why it is closed, or None. A `Transient` reason goes away by itself. `ExecutorHarness` runs
+stages on a fake clock that begins at `START`. Each observation `takes` so many seconds, is dated at its beginning, and is
+counted in `observations`. `state(number)` gives its result. A wait that fails has the word "explained" in its error.
+The executor asks a closed gate at least `ATTEMPTS` (3) times, and an awaited etcd may be down for `PATIENCE` (4) seconds.
 """
 
 from __future__ import annotations
@@ -50,6 +55,7 @@ def test_a_closed_gate_stops_the_run_before_the_first_step() -> None:
 def test_an_open_gate_is_asked_once() -> None:
     harness = ExecutorHarness()
     judged_at: list[float] = []
+    # `append` returns None, so this gate is open.
     gate: Gate = lambda state: judged_at.append(state.taken_at)  # noqa: E731
     before = FunctionStep("n1", "a", lambda host, progress: harness.time.sleep(50))
     harness.run(Stage("first", (before,)), Stage("second", (FunctionStep("n1", "b"),), gate=gate))
@@ -103,11 +109,10 @@ class RecordingPermit(Permit):
 @pytest.mark.parametrize(
     ("takes", "refuses_at", "judged_at", "observations"),
     [
-        (0.9, frozenset(), [START], 1),
-        (1.1, frozenset(), [START + 1.1], 2),
-        (0.9, frozenset({START}), [START, START + 0.9], 2),
+        pytest.param(0.9, frozenset(), [START], 1, id="fresh"),
+        pytest.param(1.1, frozenset(), [START + 1.1], 2, id="too old"),
+        pytest.param(0.9, frozenset({START}), [START, START + 0.9], 2, id="fresh but refused"),
     ],
-    ids=["fresh", "too old", "fresh but refused"],
 )
 def test_fresh_observation_from_the_previous_stage_is_reused_by_the_gate(
     takes: float, refuses_at: frozenset[float], judged_at: list[float], observations: int
@@ -125,18 +130,22 @@ def test_fresh_observation_from_the_previous_stage_is_reused_by_the_gate(
 
 def test_links_of_all_members_are_probed_before_a_safety_check() -> None:
     harness = ExecutorHarness()
-    ends = Stage("first", (FunctionStep("n1", "a"),), until=OPEN, probed_nodes=("n1",))
-    harness.run(ends, Stage("second", (FunctionStep("n2", "b"),), gate=RecordingPermit(())))
+    # `dialled` has, for each observation, the nodes whose ports it probed. A permit needs all, another gate does not.
+    first = Stage("first", (FunctionStep("n1", "a"),), until=OPEN, probed_nodes=("n1",))
+    harness.run(first, Stage("second", (FunctionStep("n2", "b"),), gate=RecordingPermit(())))
     assert harness.dialled == [("n1", "n2", "n3")]
     harness.dialled.clear()
-    harness.run(ends, Stage("second", (FunctionStep("n2", "b"),), gate=OPEN))
+    harness.run(first, Stage("second", (FunctionStep("n2", "b"),), gate=OPEN))
     assert harness.dialled == [("n1",)]
 
 
 @pytest.mark.parametrize(
     ("takes", "until", "observations"),
-    [(0.4, OPEN, 2), (1.1, OPEN, 3), (0.4, None, 2)],
-    ids=["recent", "too old", "from before the step"],
+    [
+        pytest.param(0.4, OPEN, 2, id="recent"),  # the first gate, and `until`
+        pytest.param(1.1, OPEN, 3, id="too old"),  # those two, and the second gate
+        pytest.param(0.4, None, 2, id="from before the step"),  # one for each gate
+    ],
 )
 def test_any_gate_reuses_only_a_recent_observation_from_after_the_last_step(
     takes, until, observations
@@ -162,8 +171,11 @@ def test_gate_observation_is_reused_unless_a_step_was_disruptive(disturbing: boo
 
 @pytest.mark.parametrize(
     ("dials", "later", "observations"),
-    [(("n1", "n2", "n3"), 0.5, 0), (("n1", "n2", "n3"), 1.1, 1), (("n1", "n2"), 0.5, 1)],
-    ids=["fresh", "too old", "links of n3 not probed"],
+    [
+        pytest.param(("n1", "n2", "n3"), 0.5, 0, id="fresh"),
+        pytest.param(("n1", "n2", "n3"), 1.1, 1, id="too old"),
+        pytest.param(("n1", "n2"), 0.5, 1, id="links of n3 not probed"),
+    ],
 )
 def test_fresh_planning_observation_is_reused_by_the_first_gate(
     dials: Sequence[str], later: float, observations: int
@@ -199,7 +211,7 @@ def test_move_leader_is_skipped_for_a_known_follower_about_to_stop(
 
 
 def delay_first_step_event(harness: ExecutorHarness) -> None:
-    """Make the journal slow, once, when it gets the start of a step."""
+    """Let 5 s pass when the start of the first step is reported, as if the journal were slow to write it."""
     tell = harness.events.append
 
     def listen(event: Event) -> None:
@@ -218,22 +230,29 @@ class HookedList(list[Event]):
         self.append = append  # type: ignore[method-assign]
 
 
-def test_a_gate_that_grew_old_is_asked_again_before_the_step() -> None:
+@pytest.mark.parametrize(
+    ("later_gate", "steps"),
+    [pytest.param(OPEN, ["restart"], id="still open"), pytest.param(CLOSED, [], id="closed meanwhile")],
+)
+def test_a_gate_that_grew_old_is_asked_again_before_the_step(later_gate: Gate, steps: list[str]) -> None:
     """The journal may wait for its disk or for another run; meanwhile a member may have died."""
-    for later, steps in ((OPEN, ["restart"]), (CLOSED, [])):
-        harness = ExecutorHarness()
-        ran = list[str]()
-        gate: Gate = lambda state, later=later: later(state) if state.taken_at > START else None  # type: ignore[misc]  # noqa: E731
-        delay_first_step_event(harness)
-        step = FunctionStep("n1", "restart", lambda host, progress, ran=ran: ran.append("restart"))  # type: ignore[misc]
-        stage = Stage("restart", (step,), gate=gate)
-        if later is OPEN:
+    harness = ExecutorHarness()
+    ran = list[str]()
+
+    def gate(state: ClusterState) -> str | None:
+        """Be open for the first observation, and answer as `later_gate` after the delay."""
+        return later_gate(state) if state.taken_at > START else None
+
+    delay_first_step_event(harness)
+    step = FunctionStep("n1", "restart", lambda host, progress: ran.append("restart"))
+    stage = Stage("restart", (step,), gate=gate)
+    if later_gate is OPEN:
+        harness.run(stage)
+        assert harness.observations == 2
+    else:
+        with pytest.raises(Refused, match="restart: not now"):
             harness.run(stage)
-            assert harness.observations == 2
-        else:
-            with pytest.raises(Refused, match="restart: not now"):
-                harness.run(stage)
-        assert ran == steps
+    assert ran == steps
 
 
 def test_gate_is_checked_again_before_a_late_disruptive_step() -> None:
@@ -254,6 +273,7 @@ def test_gate_is_checked_again_before_a_late_disruptive_step() -> None:
     assert ran == []
 
 
+# `late` is the number of tries that arrive too late.
 @pytest.mark.parametrize(("late", "observations"), [(1, 2), (ATTEMPTS, ATTEMPTS)])
 def test_gate_is_checked_again_after_a_step_arrived_too_late(late: int, observations: int) -> None:
     """The connection stalled, and the host did nothing, so the gate decides again. Endless stalls end the run."""
@@ -268,20 +288,21 @@ def test_gate_is_checked_again_after_a_step_arrived_too_late(late: int, observat
     with pytest.raises(Overdue) if late == ATTEMPTS else nullcontext():
         harness.run(stage)
     assert harness.observations == observations
-    assert next(attempts) == min(late + 1, ATTEMPTS) + 1  # the counter is one ahead of the tries
+    tries = next(attempts) - 1
+    assert tries == min(late + 1, ATTEMPTS)
 
 
 def test_a_removal_that_came_too_soon_is_tried_again_behind_the_gate() -> None:
     """Right after a partition has healed, etcd does not count the new link for five seconds."""
     harness = ExecutorHarness()
-    counted = harness.time.now + 5
+    link_counts_at = harness.time.now + 5
 
     def remove(host: str, progress: Progress) -> None:
-        if harness.time.now < counted:
+        if harness.time.now < link_counts_at:
             raise TooSoon("n1", "remove n3", 1, "etcdserver: unhealthy cluster")
 
     harness.run(Stage("remove", (FunctionStep("n1", "remove n3", remove),), gate=OPEN))
-    assert harness.observations == ATTEMPTS
+    assert harness.observations == ATTEMPTS  # the tries are 3 s apart, so the third succeeds
 
 
 def test_briefly_closed_gate_is_retried_until_open() -> None:
@@ -389,6 +410,7 @@ def test_crash_looping_process_is_not_waited_for() -> None:
     state = state_with_down()
 
     def crash_looping(number: int):
+        """Return a state in which n1 always has a new process, and has crashed once more every ten observations."""
         unit = UnitState("activating", "start", pid=100 + number, crashes=40 + number // 10)
         return replace(state, hosts={**state.hosts, "n1": replace(state.hosts["n1"], unit=unit)})
 
@@ -402,8 +424,12 @@ def test_crash_looping_process_is_not_waited_for() -> None:
 @pytest.mark.parametrize(
     # `free` is the free space of n1's disk, in bytes.
     ("learner", "free", "responds", "waited"),
-    [(True, 0, False, False), (True, 0, True, True), (True, 1 << 30, False, True), (False, 0, False, True)],
-    ids=["silent learner on a full disk", "it responds", "it has room", "it is a voter"],
+    [
+        pytest.param(True, 0, False, False, id="silent learner on a full disk"),
+        pytest.param(True, 0, True, True, id="it responds"),
+        pytest.param(True, 1 << 30, False, True, id="it has room"),
+        pytest.param(False, 0, False, True, id="it is a voter"),
+    ],
 )
 def test_a_running_member_is_waited_for_unless_it_is_a_silent_learner_on_a_full_disk(
     learner, free, responds, waited
@@ -429,12 +455,14 @@ def test_slow_exec_start_pre_is_waited_for() -> None:
 
 
 def test_a_process_that_comes_back_is_waited_for() -> None:
+    # n1 is up in every third observation.
     harness = ExecutorHarness(state=lambda number: state_with_down("n1") if number % 3 else state_with_down())
     with pytest.raises(TimedOut):
         harness.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=60))
     assert harness.time.now >= START + 60
 
 
+# n1 is awaited either as the host of the step, or as a node whose ports are probed.
 @pytest.mark.parametrize(("host", "dials"), [("n1", ()), ("n2", ("n1",))])
 def test_a_lost_host_is_not_waited_for(host: str, dials: tuple[str, ...]) -> None:
     lost = replace(state_with_down(), hosts={}, unreachable={"n1": "the link broke"})

@@ -10,18 +10,23 @@ from tests.unit.plan.clusters import Voter, cluster_state
 
 
 def state_with_cuts(size, *apart, down=(), one_sided=()):
-    """Return a state in which the pairs in `apart` have no link. Of a pair in `one_sided`, only the first says so."""
+    """Return the state of `size` voters. Members are given by number: (2, 3) is the link between n2 and n3.
+
+    The pairs in `apart` have no link. Of a pair in `one_sided`, only the first says so. The members in `down` are down.
+    """
     state = cluster_state([Voter(alive=number not in down) for number in range(1, size + 1)])
+    # In each pair of `cut`, the first member reports no link to the second.
     cut = {*apart, *((two, one) for one, two in apart), *one_sided}
     hosts = {}
     for name, host in state.hosts.items():
         lacking = {other for one, other in cut if f"n{one}" == name}
-        hosts[name] = replace(host, wire=Wire(Served(), Served(), frozenset(range(1, size + 1)) - lacking))
+        links = frozenset(range(1, size + 1)) - lacking
+        hosts[name] = replace(host, wire=Wire(Served(), Served(), links))
     return replace(state, hosts=hosts)
 
 
 def test_quorum_with_two_silent_members_tolerates_no_failure():
-    """n2 is down, and n3 has lost its certificates and answers only its peers. Writes work, but no more may fail."""
+    """n2 is down, and n3 has lost its certificates and answers only its peers. Both look silent. Writes still work."""
     state = cluster_state([Voter()] * 3)
     silent = {name: replace(state.hosts[name], endpoint=None, members=None) for name in ("n2", "n3")}
     state = replace(state, hosts={**state.hosts, **silent})
@@ -30,7 +35,7 @@ def test_quorum_with_two_silent_members_tolerates_no_failure():
 
 
 @pytest.mark.parametrize(
-    # The numbers in a state are its size, and then pairs of members: (2, 3) is the link between n2 and n3.
+    # `expected` is a part of the line that describes the broken links.
     ("state", "tolerance", "expected"),
     [
         (state_with_cuts(3), 1, ""),

@@ -1,4 +1,7 @@
-"""The journal is written before each action, is readable after any kill, and is private to its owner."""
+"""The journal is written before each action, is readable after any kill, and is private to its owner.
+
+A `Journal` is called with each of the executor's events, and writes one line of JSON for each that it records.
+"""
 
 from __future__ import annotations
 
@@ -45,10 +48,12 @@ def entries(path: Path) -> list[dict[str, Any]]:
 def test_run_is_recorded_with_start_plan_steps_and_end(tmp_path: Path) -> None:
     path = tmp_path / "j.jsonl"
     journal = Journal(path, clock=lambda: AT)
-    now = clock()
+    now = clock()  # not the time of day: a clock that cannot be set, and is valid for one boot
 
     journal.start("deploy", "demo", {"yes": True})
-    assert now - 0.001 <= entries(path)[0]["clock"] <= clock() + 0.001, "this is the clock that cannot be set"
+    assert now - 0.001 <= entries(path)[0]["clock"] <= clock() + 0.001, (
+        "the start has a reading of that clock"
+    )
 
     journal.plan(
         Plan(
@@ -134,13 +139,14 @@ def test_announcements_are_flushed(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     path = tmp_path / "j.jsonl"
     journal = Journal(path)
     journal(StepStarted("n1", "a"))
-    announced = path.stat().st_size
+    size_after_start = path.stat().st_size
     journal(StepDone("n1", "a", seconds=1.0))
     journal.end(status=0)
     # The file's size at each sync: none follows the StepDone.
-    assert synced == [announced, path.stat().st_size]
+    assert synced == [size_after_start, path.stat().st_size]
 
 
+# A run whose second step kills its own process.
 KILLED_RUN_SCRIPT = """
 import os, signal, sys
 from pathlib import Path
@@ -181,6 +187,7 @@ def test_a_killed_process_leaves_a_readable_journal(tmp_path: Path) -> None:
     assert len(entries(path)) == len(recorded) + 1
 
 
+# Writes 400 long entries for the host that is its second argument, once it gets a line on its standard input.
 WRITER_SCRIPT = """
 import sys
 from pathlib import Path
@@ -230,6 +237,7 @@ def test_threads_write_whole_lines(tmp_path: Path) -> None:
     path = tmp_path / "j.jsonl"
     journal = Journal(path)
     steps = tuple(
+        # `sleep(0)` lets another host's thread run.
         FunctionStep(f"n{host}", f"{number}", lambda h, p: time.sleep(0))
         for number in range(15)
         for host in range(6)
@@ -241,7 +249,7 @@ def test_threads_write_whole_lines(tmp_path: Path) -> None:
 
 def test_unwritable_journal_is_a_usage_error_at_the_start(tmp_path: Path) -> None:
     warnings: list[str] = []
-    journal = Journal(tmp_path, warn=warnings.append)
+    journal = Journal(tmp_path, warn=warnings.append)  # a directory cannot be written as a file
     with pytest.raises(UsageError) as caught:
         journal.start("deploy", "demo", {})
     journal.end(status=2)
@@ -252,7 +260,7 @@ def test_unwritable_journal_is_a_usage_error_at_the_start(tmp_path: Path) -> Non
 def test_locked_journal_fails_a_new_run_and_warns_a_running_one_once(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(module, "PATIENCE", 0.1)
+    monkeypatch.setattr(module, "PATIENCE", 0.1)  # the seconds that it waits for the lock
     path = tmp_path / "j.jsonl"
     messages = list[str]()
     journal = Journal(path, warn=messages.append)
@@ -274,6 +282,7 @@ def test_locked_journal_fails_a_new_run_and_warns_a_running_one_once(
 
 def test_a_disk_that_fills_up_fails_no_step(tmp_path: Path) -> None:
     warnings: list[str] = []
+    # A missing folder stands in for the full disk: every write fails.
     journal = Journal(tmp_path / "none" / "j.jsonl", warn=warnings.append)
     journal(StepDone("n1", "write /a", seconds=0.1))
     journal.end(status=0)

@@ -1,4 +1,7 @@
-"""Journal entries are validated when they are read, so no content can stop a task."""
+"""Journal entries are validated when they are read, so no content can stop a task.
+
+Three readers rely on them: the *measurements* of defragmentations, the *marks* that date a revision, and the backups.
+"""
 
 from __future__ import annotations
 
@@ -29,19 +32,13 @@ VALID_ENTRIES: list[Entry] = [
     {"run": "a", "event": "end", "exit": 1, "message": "x"},
 ]  # fmt: skip
 WRONG_VALUES = (None, 7, "x", [1], {"a": {}}, [{"steps": 3}], ["x"])
-"""Values of the wrong type for any field."""
+"""Values of several types. For each field, most of them have the wrong one."""
 
 
 def damaged_lines() -> list[str]:
     """List every entry with each of its fields removed, or replaced with a value of another type."""
-    lines = [json.dumps(other) for other in WRONG_VALUES] + [
-        "",
-        "{}",
-        "\x00",
-        "{",
-        "[" * 100_000,
-        '{"run": "a", "ev',
-    ]
+    no_entries = ["", "{}", "\x00", "{", "[" * 100_000, '{"run": "a", "ev']
+    lines = [json.dumps(other) for other in WRONG_VALUES] + no_entries
     for sound in VALID_ENTRIES:
         for name in sound:
             lines.append(json.dumps({key: value for key, value in sound.items() if key != name}))
@@ -67,7 +64,8 @@ def test_journal_readers_survive_any_damaged_entry() -> None:
         accepted = [entry["event"] for entry in entries([line])]
         assert len(measurements) == 2 + accepted.count("defragmented"), line[:200]
         assert (measurements[0], measurements[-1]) == (measurement, measurement)
-        assert len(marks) == 2 + (accepted == ["revision"] and '"c1"' in line), line[:200]
+        is_our_mark = accepted == ["revision"] and '"c1"' in line  # marks of other clusters are ignored
+        assert len(marks) == (3 if is_our_mark else 2), line[:200]
         assert (marks[0], marks[-1]) == (mark, mark)
         assert names == ()  # only a run of the task `backup` adds a name
         assert checksums - {"x"} == {"0a"}  # "x" from WRONG_VALUES has the type of a checksum
@@ -80,6 +78,7 @@ def test_damage_is_named_once_a_run(tmp_path: Path, line: str) -> None:
     session = replace(
         fake_session(spec=replace(cluster_spec(), source=path)), ui=UserInterface(tell=messages.append)
     )
+    # A sound entry, the damaged line, an empty line, the damaged line again, and an unfinished line.
     beside(path).write_text(f"{json.dumps(VALID_ENTRIES[0])}\n{line}\n\n{line}\n" + '{"run": "a", "at": "20')
     assert list(session.past_entries()) == [VALID_ENTRIES[0]]
     # Neither the empty line nor the unfinished last one counts as damage.

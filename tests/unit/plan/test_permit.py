@@ -1,4 +1,8 @@
-"""What a plan's gates accept when it is planned, and what they answer when it runs."""
+"""What a plan's gates accept when it is planned, and what they answer when it runs.
+
+A *permit* is the gate of a step that disturbs a member. It has the risks that the plan `accepted`. Called with a state, it
+returns the reason why it is closed, or None. A host has *settled* once its boot is no longer recent.
+"""
 
 from __future__ import annotations
 
@@ -36,9 +40,10 @@ def test_plan_made_right_after_a_boot_proceeds_once_the_host_has_settled(name: s
 
 def test_pending_shutdown_or_package_update_is_not_an_accepted_risk() -> None:
     for fact in ("halting", "packaging"):  # a shutdown is pending; a package manager has its lock
-        gone = with_host(THREE, "n1", **{fact: "something"})
-        assert planned_permit(RESTART, state=gone).accepted == frozenset()
-        assert planned_permit(RESTART, state=THREE)(gone)
+        about_to_go = with_host(THREE, "n1", **{fact: "something"})
+        assert planned_permit(RESTART, state=about_to_go).accepted == frozenset()
+        earlier_gate = planned_permit(RESTART, state=THREE)
+        assert earlier_gate(about_to_go)  # it is closed now
 
 
 class Restart(RestartEtcd):

@@ -1,6 +1,8 @@
-"""The gate on every state of one to five members. `tests/matrix/gate` has more states, and mutation tests.
+"""The gate, the safety check before a member is disturbed, on every state of one to five members.
 
-`UNCHANGED` is the real gate, without any of the faults that `mutants.py` plants.
+`gate_model` is an independent specification. `agrees` asserts that the gate follows it in each case, and returns how many
+acts (such as a restart) were allowed. So each test also asserts that the gate allows some.
+`UNCHANGED` is the real gate, without the faults that `mutants.py` plants. `tests/matrix/gate` has those, and more states.
 """
 
 from __future__ import annotations
@@ -25,7 +27,9 @@ def test_gate_matches_the_specification_with_broken_links(size: int) -> None:
 
 
 @pytest.mark.parametrize(
-    ("size", "kinds"), [(3, ("steady", "behind", "silent", "dead", "learner")), (4, ("steady", "behind"))]
+    # Each of the `size` members is of each of these kinds in turn.
+    ("size", "kinds"),
+    [(3, ("steady", "behind", "silent", "dead", "learner")), (4, ("steady", "behind"))],
 )
 @pytest.mark.slow
 def test_gate_counts_broken_links_together_with_unhealthy_members(size: int, kinds: tuple[str, ...]) -> None:

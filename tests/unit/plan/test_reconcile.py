@@ -1,4 +1,7 @@
-"""Each single difference between the desired and the observed state gives the one step that fixes it."""
+"""Each single difference between the desired and the observed state gives the one step that fixes it.
+
+`files(desired, observed)` returns the steps for one host. *Rights* are a path's mode, owner and group.
+"""
 
 from __future__ import annotations
 
@@ -32,6 +35,7 @@ def converged_host() -> HostState:
     """Return a host that is exactly in the desired state."""
     paths = {each.path: PathState("directory", each.mode, each.owner, each.group) for each in DESIRED.dirs}
     for file in DESIRED.files:
+        # The text of keys and certificates is not observed, only their hash.
         text = None if file.secret or file.path.endswith(".crt") else file.data.decode()
         paths[file.path] = PathState("file", file.mode, file.owner, file.group, file.sha256, text)
     paths[CURRENT.path] = PathState("link", 0o777, "root", "root", target=CURRENT.target)
@@ -47,7 +51,7 @@ def host_with(path: str, **changes: object) -> HostState:
 def host_without(path: str) -> HostState:
     """Return the desired host with one path missing."""
     state = converged_host()
-    return replace(state, paths={name: state for name, state in state.paths.items() if name != path})
+    return replace(state, paths={name: seen for name, seen in state.paths.items() if name != path})
 
 
 def test_kept_directory_is_created_but_its_rights_are_left_alone() -> None:
@@ -70,8 +74,8 @@ def test_kept_directory_is_created_but_its_rights_are_left_alone() -> None:
 
 
 @pytest.mark.parametrize(
-    # `names` are the entries of others in the directory. The group UNKNOWN was deleted.
-    ("names", "owner", "group", "is_left_alone"),
+    # `foreign_entries` are what others keep in the directory. The group UNKNOWN was deleted.
+    ("foreign_entries", "owner", "group", "is_left_alone"),
     [
         (("ssl",), "root", "root", True),
         ((), "root", "root", False),
@@ -80,11 +84,11 @@ def test_kept_directory_is_created_but_its_rights_are_left_alone() -> None:
     ],
 )
 def test_shared_directory_keeps_its_rights_only_if_safe_and_in_use(
-    names: tuple[str, ...], owner: str, group: str, is_left_alone: bool
+    foreign_entries: tuple[str, ...], owner: str, group: str, is_left_alone: bool
 ) -> None:
     desired = replace(DESIRED, dirs=(replace(CONFIG, shared=True), DATA))
     steps = files(
-        desired, host_with(CONFIG.path, mode=0o755, owner=owner, group=group, foreign_entries=names)
+        desired, host_with(CONFIG.path, mode=0o755, owner=owner, group=group, foreign_entries=foreign_entries)
     )
     assert (steps == []) is is_left_alone
 
@@ -131,13 +135,13 @@ def test_other_rights_write_that_file_only(file: FileSpec, aspect: str) -> None:
     step = only_write_step(host_with(file.path, **{aspect: WRONG_RIGHTS[aspect]}))
     assert step.files == (file,)
     if not file.secret:
-        right = f"{file.mode:04o} root:{file.group}"
-        wrong = {
+        desired_rights = f"{file.mode:04o} root:{file.group}"
+        observed_rights = {
             "mode": f"0600 root:{file.group}",
             "owner": f"{file.mode:04o} joe:{file.group}",
             "group": f"{file.mode:04o} root:joe",
         }[aspect]
-        assert step.diff == f"{file.path}: {wrong} → {right}"
+        assert step.diff == f"{file.path}: {observed_rights} → {desired_rights}"
 
 
 @pytest.mark.parametrize("path", [ENV.path, KEY.path, CRT.path, CONFIG.path, DATA.path, CURRENT.path])
@@ -216,6 +220,7 @@ def test_title_lists_three_paths_and_counts_the_rest() -> None:
     assert summarize_paths(["/a", "/b", "/c", "/d", "/e"]) == "/a, /b, /c and 2 more"
 
 
+# Any set of changed fields for one path. In the test below, None stands for a missing path.
 ASPECTS = st.fixed_dictionaries(
     {},
     optional={
@@ -249,6 +254,6 @@ def test_any_mix_of_differences_is_fixed_in_one_pass(changes: dict[str, dict[str
     assert touched <= set(changes)
 
     # With the touched paths repaired, nothing is left to do.
-    right = converged_host().paths
-    repaired = {**paths, **{path: right[path] for path in touched}}
+    desired_paths = converged_host().paths
+    repaired = {**paths, **{path: desired_paths[path] for path in touched}}
     assert files(DESIRED, replace(state, paths=repaired)) == []

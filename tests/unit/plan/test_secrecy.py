@@ -26,6 +26,7 @@ from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Result
 from etcdctl_remote.values.secret import Secret
 
+# Random bytes, or random text as UTF-8. "Cs" are the surrogates, which UTF-8 cannot encode.
 SECRETS = st.binary(min_size=8, max_size=80) | st.text(
     alphabet=st.characters(codec="utf-8", exclude_categories=["Cs"]), min_size=8, max_size=60
 ).map(str.encode)
@@ -36,10 +37,10 @@ def spellings(secret: bytes) -> set[str]:
     return {
         secret.decode("utf-8", "replace"),
         secret.decode("latin-1"),
-        repr(secret)[2:-1],
+        repr(secret)[2:-1],  # without the b'' around it
         secret.hex(),
         base64.b64encode(secret).decode(),
-        json.dumps(secret.decode("utf-8", "replace"))[1:-1],
+        json.dumps(secret.decode("utf-8", "replace"))[1:-1],  # without the quotes
     }
 
 
@@ -47,8 +48,9 @@ def assert_hidden(secret: bytes, *texts: str) -> None:
     """Assert that no text contains the secret, or its first half, in any encoding."""
     for text in texts:
         for spelling in spellings(secret) | spellings(secret[: max(8, len(secret) // 2)]):
-            # A spelling that is short, or only punctuation, could be in the text by chance.
-            assert len(spelling) < 6 or not spelling.strip(" \0.-_/") or spelling not in text
+            is_only_punctuation = not spelling.strip(" \0.-_/")
+            could_match_by_chance = len(spelling) < 6 or is_only_punctuation
+            assert could_match_by_chance or spelling not in text
 
 
 def with_unique_prefix(secret: bytes) -> bytes:
@@ -57,6 +59,7 @@ def with_unique_prefix(secret: bytes) -> bytes:
 
 
 def spec(secret: bytes) -> HostSpec:
+    """Return the desired state of a host with three files: a unit, and a key and a password that hold the secret."""
     unit = FileSpec(Layout.UNIT, b"[Service]\n")
     key = FileSpec("/etc/etcd/pki/g/server.key", Secret(secret), 0o640, group="etcd")
     password = FileSpec("/etc/etcd/password", Secret(secret), 0o600)
@@ -64,7 +67,7 @@ def spec(secret: bytes) -> HostSpec:
 
 
 def hosts(secret: bytes) -> list[HostState]:
-    """List hosts on which the file is missing, differs, or has other permissions, with or without its text observed."""
+    """List hosts on which the password file is missing, has other content, or has the secret but other permissions."""
     _, _, password = spec(secret).files
     path = "/etc/etcd/password"
     return [
@@ -144,7 +147,7 @@ def test_failed_run_leaks_no_key_to_events_journal_or_errors(journal_folder: Pat
     # The key was really sent, so it could have leaked.
     assert any(secret in data for data in host.inputs if isinstance(data, bytes))
 
-    # Collect every text that the run has produced.
+    # Collect every text that the run has produced. `gather` joins the errors of several hosts into one.
     both = gather({"n1": caught.value, "n2": caught.value}, "write")
     shown = [str(caught.value), repr(caught.value), str(both), repr(both)]
     shown += [repr(event) for event in events] + [repr(command) for command in host.commands]
@@ -153,6 +156,7 @@ def test_failed_run_leaks_no_key_to_events_journal_or_errors(journal_folder: Pat
         secret,
         *shown,
         text,
+        # The journal once more, without JSON's escapes for non-ASCII characters.
         *[json.dumps(json.loads(line), ensure_ascii=False) for line in text.splitlines()],
     )
     (journal_folder / "journal.jsonl").unlink()
@@ -168,6 +172,7 @@ def test_leak_check_finds_a_key_in_every_encoding() -> None:
     for leak in leaks:
         with pytest.raises(AssertionError):
             assert_hidden(with_unique_prefix(b"12345678"), leak(with_unique_prefix(b"12345678")))
-    open_file = replace(spec(b"x" * 20).files[1], content=with_unique_prefix(b"12345678"))
+    # The key's file, but with plain bytes in place of a `Secret`.
+    unprotected_file = replace(spec(b"x" * 20).files[1], content=with_unique_prefix(b"12345678"))
     with pytest.raises(AssertionError):
-        assert_hidden(with_unique_prefix(b"12345678"), repr(open_file))
+        assert_hidden(with_unique_prefix(b"12345678"), repr(unprotected_file))

@@ -1,4 +1,9 @@
-"""Hosts may answer slowly. Only the members' answers must be recent."""
+"""Hosts may answer slowly. Only the members' answers must be recent.
+
+A full observation *reads the hosts*, and `harness.observations` counts only those. A gate needs answers of the members
+that are at most `MAX_ANSWER_AGE` (2 s) old. If it can ask them quickly, it reuses what was read for `HOSTS_FRESH` (5 s).
+A *turn* is the stage that restarts one member. `disturbs=lambda step: True` makes the fake steps count as restarts.
+"""
 
 from dataclasses import replace
 
@@ -24,7 +29,10 @@ def restart_stage(node, *before):
 
 
 def slow_harness(members=lambda state: state):
-    """Return a harness in which reading the hosts takes 20 s. `members` is the quick way to ask only the members."""
+    """Return a harness in which reading the hosts takes 20 s.
+
+    `members` turns the last state into the members' new answers. It returns None if they cannot be asked quickly.
+    """
     return ExecutorHarness(takes=20.0, members=members)
 
 
@@ -47,6 +55,7 @@ def test_a_member_that_failed_while_the_hosts_were_read_closes_the_gate():
     assert harness.step_events("n1") == []
 
 
+# One read for the gate and one after the stage. A step that outlasts `HOSTS_FRESH` adds a third.
 @pytest.mark.parametrize(("seconds", "reads"), [(MAX_ANSWER_AGE + 1, 2), (HOSTS_FRESH + 1, 3)])
 def test_hosts_are_read_again_only_after_a_long_step(seconds, reads):
     harness = slow_harness()
@@ -58,6 +67,7 @@ def test_hosts_are_read_again_only_after_a_long_step(seconds, reads):
 def test_hosts_are_read_again_after_files_were_written():
     harness = slow_harness()
     write = FunctionStep("n1", "write", lambda host, progress: harness.time.sleep(MAX_ANSWER_AGE))
+    # A stage that only writes, and then a restart: one read for each gate, and one at the end.
     harness.run(replace(restart_stage("n1"), steps=(write,), until=None), restart_stage("n1"))
     assert harness.observations == 3
 
@@ -68,14 +78,17 @@ def test_a_confirmed_outage_needs_no_quick_answers():
     assert harness.step_events("n1") == ["start stop", "done stop"]
 
 
+# `later` is how long after the read the members were asked; never negative.
 @pytest.mark.parametrize(("asked_at", "later"), [(99.0, 0), (120.0, 20)])
 def test_the_deadline_of_a_step_counts_from_the_last_question(asked_at, later):
-    # The host was read at 100, when its uptime was 500. The members were asked at `asked_at`. A deadline is an uptime.
+    # A step must start within `START_WITHIN` of the members' answers. That deadline is given as the host's uptime.
+    # The host was read at 100, when its uptime was 500. The members were asked at `asked_at`.
     state = replace(with_hosts(HEALTHY, "n1", up=500.0, read_at=100.0), taken_at=asked_at)
     assert with_start_deadline(NamedHost("n1"), state).terms == StartBy(500 + later + START_WITHIN)
 
 
 def test_restarting_one_of_two_members_needs_quick_answers_although_it_is_an_outage():
+    """Only an agreed stop of all members is exempt from the time limit."""
     harness = replace(
         slow_harness(members=lambda state: None), state=lambda number: cluster_state([Voter()] * 2)
     )
@@ -87,6 +100,7 @@ def test_restarting_one_of_two_members_needs_quick_answers_although_it_is_an_out
 
 def test_a_wait_observes_again_if_a_slow_observation_began_before_the_deadline():
     harness = slow_harness()
+    # The first observation begins before the deadline of 15 s, and ends after it.
     reasons = iter(["n1 still leads", None])
     harness.run(Stage("Transfer", (), until=lambda state: next(reasons), deadline=15))
     assert harness.observations == 2

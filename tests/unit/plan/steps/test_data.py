@@ -1,4 +1,8 @@
-"""The steps that move data aside and remove files, in a real shell."""
+"""The steps that move data aside and remove files, in a real shell.
+
+`stub_host` is this computer, with /etc, /opt and /var below `tmp_path`. Its keywords replace programs with shell code:
+with `mountpoint="exit 0"`, every directory counts as a mount point. A `stamp` ends the name of data that is moved aside.
+"""
 
 from __future__ import annotations
 
@@ -9,9 +13,7 @@ import pytest
 from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.plan.steps.data import MoveAside
-from etcdctl_remote.plan.steps.node import (
-    Remove,
-)
+from etcdctl_remote.plan.steps.node import Remove
 from tests.shells import runs
 from tests.unit.plan.steps.stub_hosts import ignore_progress, stub_host
 
@@ -51,6 +53,7 @@ def test_remove_deletes_only_the_named_paths(tmp_path: Path) -> None:
     (etc / "pki/g1").mkdir(parents=True)
     (etc / "kept").write_text("x")
     (etc / "link").symlink_to("kept")
+    # A path that is missing, or whose name looks like an option, is no error.
     Remove("n1", "remove", paths=("/etc/pki", "/etc/link", "/etc/gone", "/etc/-rf")).run(
         stub_host(tmp_path), ignore_progress
     )
@@ -78,10 +81,12 @@ def test_data_in_a_mount_point_is_moved_aside_within_the_mount(tmp_path: Path) -
         MoveAside("n1", "/var/lib/etcd", stamp="S").run(
             stub_host(tmp_path, mountpoint="exit 0"), ignore_progress
         )
+    # A mount point cannot be renamed, so its content moves. Hidden entries and lost+found stay.
     assert sorted(path.name for path in data.iterdir()) == [".hidden", "lost+found", "moved-aside.S"]
     assert sorted(path.name for path in (data / "moved-aside.S").iterdir()) == ["member"]
 
 
+# `linked` says whether our link `current` still exists.
 @pytest.mark.parametrize("linked", [True, False])
 def test_remove_leaves_certificates_of_others(tmp_path: Path, linked: bool) -> None:
     pki = tmp_path / "etc/etcd/pki"

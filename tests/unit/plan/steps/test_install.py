@@ -1,4 +1,8 @@
-"""Hosts download a release themselves, with real curl and wget, or get it from this computer."""
+"""Hosts download a release themselves, with real curl and wget, or get it from this computer.
+
+The mirror is a local HTTP server, and may demand the login of the user "ops". A step's *remarks* are the lines that it
+shows to the operator; a download without trouble has none.
+"""
 
 from __future__ import annotations
 
@@ -27,11 +31,12 @@ from tests.unit.mirror import Mirror, serve
 
 NAME = "etcd-v3.6.14-linux-amd64.tar.gz"
 PATH = f"/v3.6.14/{NAME}"
-PASSWORD = 'se"cr\\et @:/%41 $x'
+PASSWORD = 'se"cr\\et @:/%41 $x'  # has characters that are special in URLs, shells and configuration files
 with_curl_and_wget = pytest.mark.parametrize("program", ["curl", "wget"])
 
 
 def build_archive() -> bytes:
+    """Return a release archive whose etcd and etcdctl are empty scripts."""
     buffer = io.BytesIO()
     script = b"#!/bin/sh\n"
     with tarfile.open(fileobj=buffer, mode="w:gz") as tar:
@@ -70,10 +75,15 @@ def host_with(folder: Path, *programs: str) -> LocalHost:
     needed = "cat chmod date df find gzip head mkdir mv rm sha256sum stat sync tar timeout wc flock"
     for name in (*needed.split(), *programs):
         (tools / name).symlink_to(shutil.which(name))
+    # The script runs a download as nobody, through `setpriv` with four options. The fake drops those.
     (tools / "setpriv").write_text(f'#!/bin/sh\necho "$*" >>{folder}/lines\nshift 4; exec "$@"\n')
     (tools / "setpriv").chmod(0o755)
     (folder / "lines").touch()
-    return LocalHost("n1", path=str(tools), rename=lambda arg: f"{folder}{arg}" if arg[:4] == "/opt" else arg)
+
+    def below_folder(argument: str) -> str:
+        return f"{folder}{argument}" if argument.startswith("/opt") else argument
+
+    return LocalHost("n1", path=str(tools), rename=below_folder)
 
 
 def install_release(folder: Path, host: LocalHost, url: str) -> list[str]:
@@ -90,6 +100,7 @@ def install_release(folder: Path, host: LocalHost, url: str) -> list[str]:
 
 
 def with_login(mirror: Mirror) -> str:
+    """Make the mirror demand a login, and return its URL with that login."""
     mirror.login = f"ops:{PASSWORD}"
     return mirror.url.replace("://", f"://ops:{quote(PASSWORD, safe='')}@")
 
@@ -100,9 +111,10 @@ def test_a_host_downloads_with_a_login_that_is_in_no_command_line(tmp_path, mirr
     host = host_with(tmp_path, program)
     assert install_release(tmp_path, host, with_login(mirror)) == []
     assert mirror.asked == [NAME]
-    assert not list((tmp_path / "cache").rglob("*.gz"))
+    assert not list((tmp_path / "cache").rglob("*.gz"))  # this computer has downloaded nothing
     assert host.asked[0].secret  # so it would be refused where sudo records its input
     command_lines = (tmp_path / "lines").read_text()
+    # The first argument is only the path to download to.
     script_arguments = repr(host.asked[0].args[1:]).replace(str(tmp_path), "")
     assert "ops" not in command_lines + script_arguments
 
@@ -112,6 +124,7 @@ def test_a_host_downloads_with_a_login_that_is_in_no_command_line(tmp_path, mirr
 def test_the_login_does_not_follow_a_redirect_to_another_host(
     tmp_path, mirror, other_mirror, program
 ) -> None:
+    # `localhost` is the same machine, but another host name.
     mirror.redirect[PATH] = other_mirror.url.replace("127.0.0.1", "localhost") + PATH
     assert install_release(tmp_path, host_with(tmp_path, program), with_login(mirror)) == []
     assert other_mirror.logins == [None]
@@ -130,10 +143,11 @@ def test_the_login_does_not_follow_a_redirect_to_another_host(
     ],
 )
 def test_a_host_that_cannot_download_gets_an_upload(tmp_path, mirror, programs, fault, why) -> None:
+    # Set the mirror's fields. The lists are copied, because the mirror uses them up.
     vars(mirror).update({key: value[:] if isinstance(value, list) else value for key, value in fault.items()})
     (remark,) = install_release(tmp_path, host_with(tmp_path, *programs), with_login(mirror))
     assert remark.startswith(f"cannot download {mirror.url}{PATH}: ")
-    assert why in remark.partition(NAME)[2]
+    assert why in remark.partition(NAME)[2]  # the part after the URL
     assert "ops" not in remark
 
 
@@ -167,10 +181,10 @@ def test_a_dry_run_does_not_ask_a_mirror_that_only_hosts_may_reach(tmp_path, mir
     assert mirror.asked == []
 
 
-# `speed` is in bytes a second. `named_after` lists the seconds at which the inventory key `release.fetch` is advised.
-@pytest.mark.parametrize(("speed", "named_after"), [(0.8e6, [3]), (0.05e6, [3]), (1.3e6, []), (50e6, [])])
-def test_an_upload_of_more_than_20_seconds_names_the_key_once(monkeypatch, speed, named_after) -> None:
-    """The archive has 23 MB. SSH accepts the first 2 MiB at once, however slow the line is."""
+# `speed` is in bytes a second. `advised_at` lists the seconds at which the inventory key `release.fetch` is advised.
+@pytest.mark.parametrize(("speed", "advised_at"), [(0.8e6, [3]), (0.05e6, [3]), (1.3e6, []), (50e6, [])])
+def test_an_upload_of_more_than_20_seconds_names_the_key_once(monkeypatch, speed, advised_at) -> None:
+    """The archive has 23 MB, so below about 1 MB/s it takes over 20 s. SSH accepts its first 2 MiB (`WINDOW`) at once."""
     now = 0
     remarks = []
     archive_size = 23_000_000
@@ -188,4 +202,4 @@ def test_an_upload_of_more_than_20_seconds_names_the_key_once(monkeypatch, speed
         if sent == archive_size:
             break
 
-    assert [at for at, remark in remarks if "`release: {fetch: hosts}`" in remark] == named_after
+    assert [at for at, remark in remarks if "`release: {fetch: hosts}`" in remark] == advised_at

@@ -1,4 +1,8 @@
-"""The step that transfers the leadership, with a fake etcdctl."""
+"""The step that transfers the leadership, with a fake etcdctl.
+
+`stub_host` is this computer. Its keywords replace programs with shell code, and `calls` lists how those were called.
+`MoveLeader.stops`, true by default, says that the member is stopped next. etcd then hands over by itself if need be.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +42,10 @@ LEADERLESS = '[{"Status":{"header":{"cluster_id":7,"member_id":9},"version":"3.6
 
 @pytest.mark.parametrize(
     ("leader", "member", "moves"),
-    [("11525266799836537009", "11525266799836537009", True), ("42", "11525266799836537009", False)],
+    [
+        pytest.param("11525266799836537009", "11525266799836537009", True, id="it is the leader"),
+        pytest.param("42", "11525266799836537009", False, id="another member is"),
+    ],
 )
 def test_only_a_leader_hands_over(tmp_path: Path, leader: str, member: str, moves: bool) -> None:
     """The leader may have changed since the plan was made, so the member itself is asked."""
@@ -59,7 +66,8 @@ def test_move_leader_before_a_stop_is_skipped_on_a_leaderless_member(tmp_path: P
     step = MoveLeader("n1", to="n2", member_id=0xA2, client=("etcdctl",))
     message = step.run(stub_host(tmp_path, etcdctl=STATUS % LEADERLESS, sleep=""), ignore_progress)
     slept = [float(call.removeprefix("sleep ")) for call in calls(tmp_path) if call.startswith("sleep ")]
-    assert sum(slept) > MAX_ANSWER_AGE  # so the gate is asked again before the stop
+    # The step waits until the safety check's observation is too old, so the check is repeated before the stop.
+    assert sum(slept) > MAX_ANSWER_AGE
     assert "the member has no leader" in (message or "")
     assert not [call for call in calls(tmp_path) if "move-leader" in call]
 
@@ -68,7 +76,8 @@ def test_move_leader_before_a_stop_is_skipped_on_a_leaderless_member(tmp_path: P
 def test_move_leader_fails_if_the_status_request_fails(tmp_path: Path) -> None:
     with pytest.raises(CommandFailed):
         MoveLeader("n1", to="n2", member_id=0xA2, client=("etcdctl",)).run(
-            stub_host(tmp_path, etcdctl="exit 1", systemctl="exit 0"), ignore_progress
+            stub_host(tmp_path, etcdctl="exit 1", systemctl="exit 0"),  # 0: the unit is active
+            ignore_progress,
         )
 
 
@@ -78,7 +87,8 @@ def test_move_leader_is_skipped_if_etcd_has_exited(tmp_path: Path) -> None:
     assert MoveLeader("n1", to="n2", member_id=0xA2, client=("etcdctl",)).run(ended, ignore_progress) is None
 
 
-# The shell code of an etcdctl that reads its status from the file `leader`, and fails any other request.
+# The shell code of an etcdctl that reads its status from the file `leader`. Any other request fails with `error`,
+# after the shell code `then` has run.
 REFUSING = """
 case "$*" in
 *"endpoint status"*) cat {leader} ;;
@@ -109,7 +119,7 @@ def test_a_hand_over_that_etcd_refuses_fails_the_step(tmp_path: Path) -> None:
 
 def test_move_leader_succeeds_if_leadership_already_moved(tmp_path: Path) -> None:
     """The request came too late: etcdctl fails, and there is no leadership left to transfer."""
-    then = f"echo '{FOLLOWS}' >{tmp_path / 'leader'};"
+    then = f"echo '{FOLLOWS}' >{tmp_path / 'leader'};"  # from now on, the member is a follower
     assert run_refused_transfer(tmp_path, "no leader endpoint given at [https://10.0.0.1:2379]", then) is None
     assert len([call for call in calls(tmp_path) if "move-leader" in call]) == 1
 

@@ -1,4 +1,8 @@
-"""The steps that control etcd's unit and create its user, in a real shell, and the titles of steps."""
+"""The steps that control etcd's unit and create its user, in a real shell, and the titles of steps.
+
+`stub_host` is this computer, with /etc below `tmp_path`. Its keywords replace programs with shell code, and `calls` lists
+how those were called. The code "" only succeeds. `[ "$1" != show ] || echo X` answers `systemctl show` with X.
+"""
 
 from __future__ import annotations
 
@@ -42,20 +46,20 @@ def test_stop_calls_systemctl_stop_and_waits(tmp_path: Path) -> None:
 @runs("systemd/kill")
 def test_stop_kills_a_slow_member_whose_data_will_be_replaced(tmp_path: Path, stops_in_time: bool) -> None:
     """etcd would wait seven seconds for watching clients. It gets one second, and is then killed without a failed unit."""
-    state = '[ "$1" != show ] || echo ' + ("inactive" if stops_in_time else "deactivating")
-    StopEtcd("n1", replaced=True).run(stub_host(tmp_path, systemctl=state, sleep=""), ignore_progress)
+    state = "inactive" if stops_in_time else "deactivating"
+    host = stub_host(tmp_path, systemctl=f'[ "$1" != show ] || echo {state}', sleep="")
+    StopEtcd("n1", replaced=True).run(host, ignore_progress)
+
+    verbs = ["stop --no-block --job-mode=ignore-requirements"]
+    if not stops_in_time:
+        verbs += ["kill --signal=KILL", "stop --job-mode=ignore-requirements", "reset-failed"]
     actions = [call for call in calls(tmp_path) if "show" not in call and "sleep" not in call]
-    killing = (
-        [] if stops_in_time else ["kill --signal=KILL", "stop --job-mode=ignore-requirements", "reset-failed"]
-    )
-    assert actions == [
-        f"systemctl {verb} etcd.service"
-        for verb in ("stop --no-block --job-mode=ignore-requirements", *killing)
-    ]
+    assert actions == [f"systemctl {verb} etcd.service" for verb in verbs]
 
 
 @pytest.mark.parametrize("code", [0, 1, 124], ids=["ready", "failed", "needs others"])
 def test_restart_waits_a_limited_time_and_leaves_the_verdict_to_the_gate(tmp_path, code):
+    """`code` is the exit code of the wait: 124 if it timed out. The step ignores it, as the gate judges the member later."""
     RestartEtcd("n1").run(stub_host(tmp_path, systemctl="", timeout=f"exit {code}"), ignore_progress)
     assert calls(tmp_path) == [
         "systemctl restart --no-block etcd.service",
@@ -67,7 +71,7 @@ def test_restart_waits_a_limited_time_and_leaves_the_verdict_to_the_gate(tmp_pat
 def test_restart_fails_if_systemd_refuses(tmp_path: Path) -> None:
     with pytest.raises(CommandFailed):
         RestartEtcd("n1").run(stub_host(tmp_path, systemctl="exit 5"), ignore_progress)
-    assert len(calls(tmp_path)) == 1
+    assert len(calls(tmp_path)) == 1  # no wait follows
 
 
 @pytest.mark.parametrize(
@@ -77,12 +81,13 @@ def test_restart_fails_if_systemd_refuses(tmp_path: Path) -> None:
 def test_start_uses_restart_if_systemd_is_waiting_to_retry(tmp_path: Path, state: str, verb: str) -> None:
     """While systemd waits to retry a crashed unit, a `start` would only be queued."""
     StartEtcd("n1").run(stub_host(tmp_path, systemctl=f'[ "$1" != show ] || echo {state}'), ignore_progress)
-    assert calls(tmp_path)[1:] == [f"systemctl {verb} --no-block etcd.service"]
+    assert calls(tmp_path)[1:] == [f"systemctl {verb} --no-block etcd.service"]  # after the `show`
 
 
 def test_start_waits_a_limited_time_for_earlier_members(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    # What each earlier member's peer port answers, probe after probe.
     answers = {"10.0.0.1:2380": iter([False, True]), "10.0.0.2:2380": repeat(False)}
     probed: list[str] = []
 
@@ -91,7 +96,7 @@ def test_start_waits_a_limited_time_for_earlier_members(
         return next(answers[probed[-1]])
 
     monkeypatch.setattr(wire, "responds", responds)
-    monkeypatch.setattr(node, "HEAD_START", 0.2)
+    monkeypatch.setattr(node, "HEAD_START", 0.2)  # the seconds that the step waits for them
 
     StartEtcd("n3", after=("https://10.0.0.1:2380", "https://10.0.0.2:2380")).run(
         stub_host(tmp_path, systemctl=""), ignore_progress
@@ -146,6 +151,7 @@ def test_forget_unit_disables_and_removes_the_unit_but_keeps_drop_ins(tmp_path: 
 
 @runs("install/create_user")
 def test_create_user_adds_a_system_user_only_if_missing(tmp_path: Path) -> None:
+    # `getent` finds no group, and `id` no user.
     without_user = stub_host(tmp_path, getent="exit 2", id="exit 1", groupadd="", useradd="")
     CreateUser("n1", "etcd", "/srv/etcd").run(without_user, ignore_progress)
     group, user = (call for call in calls(tmp_path) if call.startswith(("groupadd", "useradd")))

@@ -1,4 +1,9 @@
-"""Steps in another user's directory, in which that user has planted links. This needs two users, and so root."""
+"""Steps in another user's directory, in which that user has planted links. This needs two users, and so root.
+
+A step runs as root, but must work in the data directory as its owner, so that no planted link leads it to root's files.
+The links point at `secret` and `theirs/`, which lie beside the data directory and belong to root. `daemon` plays etcd's
+user. A mount point cannot be renamed, so `MoveAside` moves its content to `moved-aside.STAMP` inside it.
+"""
 
 from __future__ import annotations
 
@@ -64,7 +69,7 @@ def chown_to_etcd(folder: Path) -> None:
 def host_with_mount_points(place: Path) -> Any:
     """Return a host on which every directory counts as a mount point."""
     (place / "bin").mkdir()
-    (place / "bin/mountpoint").write_text("#!/bin/sh\n")
+    (place / "bin/mountpoint").write_text("#!/bin/sh\n")  # always succeeds
     (place / "bin/mountpoint").chmod(0o755)
     return LocalHost("n1", path=f"{place}/bin:{LocalHost.path}")
 
@@ -74,7 +79,7 @@ def test_move_aside_works_in_a_mount_point_with_root_owned_leftovers(data: Path)
     (data / "link").symlink_to(data.parent / "theirs")
     host = host_with_mount_points(data.parent)
 
-    # The first release moved data as root, and left a folder that belongs to root.
+    # The first release of this program moved data as root (`MOVE_ASIDE`), and left a folder that belongs to root.
     words = (str(data), "", f"{data}/moved-aside.1", "")
     path = f"{data.parent}/bin:{LocalHost.path}"
     subprocess.run(["sh", "-c", MOVE_ASIDE, "sh", *words], check=True, env={"PATH": path})
@@ -110,6 +115,7 @@ def test_remove_deletes_links_but_not_their_targets(data: Path) -> None:
 
 
 def test_remove_in_a_users_directory_deletes_only_our_certificates(data: Path) -> None:
+    # Our sets of certificates are named with 16 hexadecimal digits. So is the planted link, which goes without its target.
     for name in ("0123456789abcdef", "theirs"):
         (data / name).mkdir()
         (data / name / "server.key").write_text("root's")
@@ -123,7 +129,7 @@ def test_leftover_copies_are_removed_even_with_a_newline_in_the_name(data: Path)
     host = LocalHost("n1")
     for name in ("db.tmp.1\nsecret", "db.tmp.2"):
         (snap / name).write_text("x")
-        os.utime(snap / name, (time.time() - 60,) * 2)
+        os.utime(snap / name, (time.time() - 60,) * 2)  # a fresh copy would be left alone
     chown_to_etcd(data)
     # `left` is in bytes: one for each file.
     assert database_copies.find_copies(host, str(data)).leftover_bytes == 2  # type: ignore[arg-type]
@@ -173,14 +179,17 @@ def test_root_owned_folders_in_the_data_directory_stay_unless_they_are_named(dat
 def test_disk_latency_probe_runs_as_the_directorys_owner(data: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(fsync, "WRITES", 2)  # each one starts three processes
     host = host_with_mount_points(data.parent)
+    # This `dd` prints the ID of the user who runs it.
     (data.parent / "bin/dd").write_text("#!/bin/sh\nid -u\n")
     (data.parent / "bin/dd").chmod(0o755)
-    # This `stat` prints the path as its device number, so each directory seems to be a file system of its own.
+    # Asked for a device number (`-c %d`), this `stat` prints its last argument, the path. So each directory seems to be
+    # a file system of its own. Other calls go to the real `stat`.
     (data.parent / "bin/stat").write_text(
         '#!/bin/sh\n[ "$1 $2" != "-c %d" ] || { for last; do :; done; echo "$last"; exit; }\nexec /usr/bin/stat "$@"\n'
     )
     (data.parent / "bin/stat").chmod(0o755)
     assert set(host.run(fsync.command(str(data))).text.split()) == {str(ETCD)}
+    # For a missing directory in a folder of root's, the probe runs as root.
     assert set(host.run(fsync.command(f"{data.parent}/none")).text.split()) == {"0"}
 
 
@@ -188,6 +197,7 @@ def test_disk_latency_probe_runs_as_the_directorys_owner(data: Path, monkeypatch
 def test_root_owned_link_to_the_data_directory_is_followed_and_kept(data: Path) -> None:
     host: Any = LocalHost("n1")
     link = data.parent / "link"
+    # A chain of two links, both made by root: link -> between -> data.
     (data.parent / "between").symlink_to(f"{data}/")
     link.symlink_to("between")
 

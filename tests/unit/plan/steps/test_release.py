@@ -1,4 +1,8 @@
-"""The steps of an upgrade that stop no member: the snapshot, the v2 check and the downgrade, on fake hosts or locally."""
+"""The steps of an upgrade that stop no member: the snapshot, the v2 check and the downgrade, on fake hosts or locally.
+
+A `LocalHost` really runs the scripts, on this computer. In the fake programs, `for last; do :; done` puts the last
+argument into `$last`: the file to which `etcdctl snapshot save` writes. `Layout.OWN` is our folder on a host.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +43,7 @@ SNAPSHOT = BODY + hashlib.sha256(BODY).digest()  # a snapshot ends with the SHA-
 
 @dataclass
 class StreamingHost:
-    """A host that streams pieces."""
+    """A host whose every command prints `pieces` and exits with `code`. Unless that is 0, it also prints etcdctl's error."""
 
     pieces: list[bytes]
     code: int = 0
@@ -97,6 +101,7 @@ class EndlessHost(StreamingHost):
     sent: int = 0
 
     def stream(self, command: Any, stdin: Any, out: Any, err: Any) -> int:
+        # The step first asks the host about compression. Only that command ends.
         while command.about != compression.PROBE_ABOUT:
             out(bytes(1 << 20))
             self.sent += 1 << 20
@@ -139,14 +144,15 @@ def test_failed_snapshot_reports_etcds_error(tmp_path: Path) -> None:
 def test_snapshot_fails_if_the_host_lacks_disk_space(tmp_path: Path) -> None:
     """The member's own data may be on the file system that holds the snapshot. With enough space, the snapshot succeeds."""
     etcdctl = tmp_path / "etcdctl"
-    pages = tmp_path / "sound"
-    pages.write_bytes(SNAPSHOT)
-    etcdctl.write_text(f'#!/bin/sh\nfor last; do :; done\ncp {pages} "$last"\n')
+    sound_snapshot = tmp_path / "sound"
+    sound_snapshot.write_bytes(SNAPSHOT)
+    etcdctl.write_text(f'#!/bin/sh\nfor last; do :; done\ncp {sound_snapshot} "$last"\n')
     etcdctl.chmod(0o755)
     own = str(tmp_path / "own")
     host: Any = LocalHost("n1", rename=lambda arg: own if arg == Layout.OWN else arg)
 
     full = SaveSnapshot("n1", (str(etcdctl),), tmp_path / "a.db", size=10**15)
+    # The step demands a fifth more than the database's size.
     with pytest.raises(Failed, match=rf"{own} has \d+ bytes free, and 1200000000000000 are needed"):
         full.run(host, ignore_progress)
 
@@ -157,12 +163,12 @@ def test_snapshot_fails_if_the_host_lacks_disk_space(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("tool", ["etcdutl", "etcdctl"])
 def test_unreadable_snapshot_is_not_downloaded(tmp_path: Path, tool: str) -> None:
+    # `tool` is the program that checks the snapshot: etcdutl, or etcdctl where there is none, as in 3.4.
     failing_status = 'case "$*" in "snapshot status "*) echo "Error: invalid database" >&2; exit 1 ;; esac\n'
+    saving = "echo saved; for last; do :; done; echo >$last\n"
     for name in {"etcdctl", tool}:
         script = tmp_path / name
-        script.write_text(
-            f"#!/bin/sh\n{failing_status if name == tool else ''}echo saved; for last; do :; done; echo >$last\n"
-        )
+        script.write_text("#!/bin/sh\n" + (failing_status if name == tool else "") + saving)
         script.chmod(0o755)
     step = SaveSnapshot("n1", (str(tmp_path / "etcdctl"),), tmp_path / "a.db")
     host: Any = LocalHost("n1", rename=lambda arg: str(tmp_path / "own") if arg == Layout.OWN else arg)
@@ -179,6 +185,7 @@ def test_unreadable_snapshot_is_not_downloaded(tmp_path: Path, tool: str) -> Non
 def test_interrupted_download_leaves_no_partial_file(
     tmp_path: Path, end: BaseException, expected: type[BaseException]
 ) -> None:
+    # The partial file of an earlier, killed run is removed too. A file of the operator stays.
     killed = tmp_path / "a-etcd-3.5.33.db.part"
     mine = tmp_path / "mine.part"
     killed.write_bytes(BODY)
@@ -205,6 +212,7 @@ def test_a_snapshot_is_on_the_disk_before_an_older_one_is_deleted(tmp_path, monk
     synced = []
 
     def sync(descriptor):
+        """Record which file or folder is synced, and whether each snapshot exists at that time."""
         synced.append((os.fstat(descriptor).st_ino, old.exists(), new.exists()))
 
     monkeypatch.setattr(durable, "sync", sync)
@@ -221,6 +229,7 @@ def test_unwritable_snapshot_folder_is_reported_as_a_failure(tmp_path: Path) -> 
 
 
 def test_trailer_check_of_empty_input_is_not_valid() -> None:
+    """The trailer is the SHA-256 at the end of a snapshot."""
     assert not TrailerCheck().sound
 
 
@@ -238,6 +247,7 @@ def test_v2_data_is_refused() -> None:
 
 
 def test_a_program_without_the_v2_check_is_not_taken_for_v2_data():
+    # This etcdutl does not know the check. The step must not fail.
     step = CheckV2Store("n1", "etcd", "/opt/etcd/v3.5.33/etcdutl", "/var/lib/etcd")
     host = CannedHost(
         "n1", {"check for v2": command_result(stderr="Error: unknown flag: --data-dir\n", exit=1)}
@@ -247,7 +257,7 @@ def test_a_program_without_the_v2_check_is_not_taken_for_v2_data():
 
 
 def fake_etcdctl(folder: Path, status: str) -> tuple[str, ...]:
-    """Create a fake etcdctl that logs its arguments."""
+    """Create a fake etcdctl that logs its arguments, and answers `endpoint status` with `status`. Return its command."""
     program = folder / "etcdctl"
     program.write_text(
         f"#!/bin/sh\necho \"$*\" >>{folder}/asked\ncase $* in *status*) echo '{status}' ;; esac\n"
@@ -289,11 +299,11 @@ def test_a_snapshot_beyond_an_index_is_awaited(tmp_path: Path) -> None:
     place.mkdir(parents=True)
     # A name is TERM-INDEX.snap, in hexadecimal.
     (place / "0000000000000009-00000000000000fe.snap").touch()
-    beyond = place / "0000000000000009-00000000000000ff.snap"
-    later = Timer(0.3, beyond.touch)
+    next_snapshot = place / "0000000000000009-00000000000000ff.snap"
+    later = Timer(0.3, next_snapshot.touch)
     later.start()
     AwaitSnapshot("n1", str(tmp_path), beyond=0xFE).run(LocalHost("n1"), ignore_progress)  # type: ignore[arg-type]
-    assert beyond.exists()
+    assert next_snapshot.exists()
 
 
 def test_most_relevant_line_of_etcd_output_is_picked() -> None:

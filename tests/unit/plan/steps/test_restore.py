@@ -1,4 +1,10 @@
-"""Restores on real directories, killed at each rename. The previous data always comes back complete."""
+"""Restores on real directories, killed at each rename. The previous data always comes back complete.
+
+`Disks` is one host, with a data directory and perhaps one for the write-ahead log (`apart`). A restore is `prepare`, which
+builds the new data beside the old, and then `swap`. `member_files()` is what etcd would find, and `texts()` all that is
+on the disks. `written` is what applications wrote: no step may delete it. The *marker* config/member names the member
+that the data belongs to. The stamp given to `restore` or `undo` names the folder for data that an earlier restore made.
+"""
 
 from __future__ import annotations
 
@@ -22,8 +28,10 @@ from tests.simulation.fake_hosts import CannedHost
 from tests.unit.plan.steps.restore_disks import ETCD, LATER_STAMP, RESTORED, Disks, MakeDisks
 from tests.unit.plan.steps.stub_hosts import ignore_progress
 
-KILL_POINTS = (("before", "mv"), ("after", "mv"), *([("before", "setpriv")] if os.geteuid() == 0 else []))
+KILL_POINTS = [("before", "mv"), ("after", "mv")]
 """The calls at which a script is killed: each rename, and each switch from root to the data's owner."""
+if os.geteuid() == 0:
+    KILL_POINTS.append(("before", "setpriv"))
 
 
 def inodes(disks: Disks) -> dict[str, int]:
@@ -36,7 +44,7 @@ def test_undo_after_a_restore_brings_back_the_original_files(make_disks: MakeDis
     disks = make_disks()
     disks.create_member("before")
     before = disks.member_files()
-    places = inodes(disks)
+    original_inodes = inodes(disks)
 
     disks.restore()
     assert disks.member_files().items() >= RESTORED.items()
@@ -44,10 +52,10 @@ def test_undo_after_a_restore_brings_back_the_original_files(make_disks: MakeDis
     assert "before" not in disks.member_files().values()
 
     disks.undo()
-    disks.undo(f"{LATER_STAMP}-undone-again")
+    disks.undo(f"{LATER_STAMP}-undone-again")  # a second undo changes nothing
     assert disks.member_files() == before
     assert disks.written <= disks.texts()
-    assert inodes(disks) == places
+    assert inodes(disks) == original_inodes
 
 
 def interrupted_hosts(
@@ -59,7 +67,7 @@ def interrupted_hosts(
     After each yield, assert that the caller has brought the old data back, and that no write was deleted.
     """
     for when, program in KILL_POINTS:
-        for at in count(1):
+        for call_number in count(1):
             disks = make_disks()
             if has_member:
                 disks.create_member("before")
@@ -68,8 +76,8 @@ def interrupted_hosts(
                 disks.restore()
             else:
                 disks.prepare()
-            if not disks.kill_at(at, when, lambda: run(disks), program):  # noqa: B023 (called at once)
-                assert at > 1  # at least one run was killed
+            if not disks.kill_at(call_number, when, lambda: run(disks), program):  # noqa: B023 (called at once)
+                assert call_number > 1  # at least one run was killed
                 break
             if has_member:
                 assert (disks.config / "member").exists(), "without the marker, etcd would start empty"
@@ -136,6 +144,7 @@ def test_restore_and_undo_work_if_the_data_or_wal_disk_was_lost(make_disks: Make
     assert disks.written <= disks.texts()
 
 
+# `at` is the number of the rename before which the preparation is killed.
 @pytest.mark.parametrize("at", [1, 2])
 def test_killed_preparation_leaves_the_data_and_is_redone_cleanly(make_disks: MakeDisks, at: int) -> None:
     disks = make_disks()
@@ -208,7 +217,7 @@ def test_timeouts_allow_a_large_snapshot_over_a_slow_link(tmp_path: Path) -> Non
     )
     send_for_drill(host, snapshot)
     restore, drill = (command.timeout for command in host.asked if command.about != compression.PROBE_ABOUT)
-    assert min(restore, drill) > 3 * (8 << 33) / 10e6  # 8 << 33 is 8 GiB in bits
+    assert min(restore, drill) > 3 * (8 << 30) * 8 / 10e6  # three hosts, 8 bits a byte, 10 Mbit/s
 
 
 def send_for_drill(host: Any, snapshot: Path) -> None:
@@ -231,6 +240,7 @@ def test_data_is_not_swapped_while_etcd_runs_or_nothing_is_prepared(make_disks: 
         with pytest.raises(Failed, match=r"etcd.service is activating; its data was not touched"):
             move()
 
+        # Now the unit is stopped, but another process has locked the database, as a running etcd does.
         disks.program("systemctl", "#!/bin/sh\necho inactive\n")
         with (disks.data / "member/snap/db").open() as held:
             fcntl.flock(held, fcntl.LOCK_EX)

@@ -1,4 +1,9 @@
-"""Restores where some files belong to root: data that root wrote, links, and what the first release left."""
+"""Restores where some files belong to root: data that root wrote, links, and what the first release left.
+
+`Disks` is one host. A restore is `prepare`, which builds the new data beside the old, and then `swap`, which moves the old
+data to `moved-aside.STAMP`. `member_files()` is what etcd would find; after a restore, it includes `RESTORED`.
+`PREPARE` and `SWAP` are the scripts of this program's first release.
+"""
 
 from __future__ import annotations
 
@@ -54,13 +59,14 @@ def run_released_script(disks: Disks, script: str, *values: str, backup: bytes =
 def prepare_as_first_release(disks: Disks) -> None:
     log = str(disks.log) if disks.apart else ""
     etcdutl = (str(disks.place / "bin/etcdutl"), "snapshot", "restore")
-    size = margin = "10"  # bytes
+    size = margin = "10"  # in bytes: the size of "the backup", and the free space to spare
     run_released_script(
         disks, PREPARE, ETCD, str(disks.data), log, size, margin, *etcdutl, backup=b"the backup"
     )
 
 
 def released_swap_arguments(disks: Disks) -> tuple[str, ...]:
+    """Return the arguments of `SWAP`: the directories, the folders for replaced data, and the new identity."""
     places = disks.places(f"{FIRST_STAMP}-unused")
     return (
         places.data,
@@ -82,6 +88,7 @@ def test_restore_made_by_the_first_release_can_be_undone(make_disks: MakeDisks) 
     prepare_as_first_release(disks)
     run_released_script(disks, SWAP, *released_swap_arguments(disks))
     kept = disks.data / f"moved-aside.{FIRST_STAMP}"
+    # The file `whole` marks the folder as complete.
     assert (kept.owner(), (kept / "whole").owner()) == ("root", "root")
     assert disks.member_files().items() >= RESTORED.items()
 
@@ -89,6 +96,7 @@ def test_restore_made_by_the_first_release_can_be_undone(make_disks: MakeDisks) 
     assert disks.member_files() == before
 
 
+# `at` is the number of the rename after which the old script is killed.
 @pytest.mark.parametrize("at", [1, 2])
 def test_interrupted_restore_of_the_first_release_is_finished(make_disks: MakeDisks, at: int) -> None:
     disks = make_disks()
@@ -109,6 +117,7 @@ def test_interrupted_restore_of_the_first_release_is_finished(make_disks: MakeDi
 def test_restore_does_not_chown_link_targets_or_unrelated_directories(make_disks: MakeDisks) -> None:
     disks = make_disks()
     disks.create_member("before")
+    # Links with the names that a restore uses point to a folder of root's. `mine` is root's too.
     theirs = disks.place / "theirs"
     (theirs / "etcdctl-remote.restored.new").mkdir(parents=True)
     (theirs / "etcdctl-remote.restored.new/notes").write_text("mine")

@@ -1,4 +1,4 @@
-"""The step that has a node take a scheduled backup."""
+"""The steps that have a node take a scheduled backup now, and that remove its schedule."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ pytestmark = runs()
 
 NOBODY = 65534
 
+# Each poll for the job adds a line to the file `calls`. The first two get a job's ID, 7, and the third gets nothing.
 FAKE_SYSTEMCTL = """#!/bin/sh
 # systemctl: the service's job runs for two polls, and then ends with the given result
 case $* in
@@ -40,6 +41,7 @@ def test_long_wait_for_a_backup_is_a_read_only_command() -> None:
 def test_take_backup_waits_and_reports_the_last_log_line(tmp_path: Any, result: str) -> None:
     for name, text in (
         ("systemctl", FAKE_SYSTEMCTL.format(calls=tmp_path / "calls", result=result)),
+        # journalctl gives the service's last log line, "so it is". With `--sync`, it prints nothing.
         ("journalctl", '#!/bin/sh\n[ "$1" = --sync ] || echo so it is\n'),
     ):
         (tmp_path / name).write_text(text)
@@ -54,6 +56,7 @@ def test_take_backup_waits_and_reports_the_last_log_line(tmp_path: Any, result: 
     assert (tmp_path / "calls").read_text().count("\n") == 3  # two polls see the job, and the third its end
 
 
+# `${each#/}` differs from `$each` only for an absolute path, so options are not logged.
 LOGGING_RM = """#!/bin/sh
 # rm: logs the user's ID and the name of each file that it removes
 for each; do [ "$each" = "${each#/}" ] || echo "$(id -u) ${each##*/}" >>%s; done
@@ -65,7 +68,7 @@ exec /bin/rm "$@"
 @runs("backups/unschedule")
 def test_removal_keeps_backups_and_deletes_leftovers_as_their_owner(tmp_path: Path) -> None:
     for place in (tmp_path, *tmp_path.parents):  # the user nobody must be able to reach the folder
-        if not place.stat().st_mode & 0o001:
+        if not place.stat().st_mode & 0o001:  # others may not enter it
             place.chmod(0o755)
     folder = tmp_path / "backups"
     log = tmp_path / "log"
@@ -85,6 +88,7 @@ def test_removal_keeps_backups_and_deletes_leftovers_as_their_owner(tmp_path: Pa
 
     ForgetTimer("n1", (str(tmp_path / "backup.sh"),), str(folder)).run(host, lambda done, total: None)
     assert sorted(path.name for path in folder.iterdir()) == backup_files
+    # Root removes the script and systemd's stamp of the timer. The folder's owner removes the partial backup.
     assert log.read_text().splitlines() == ["0 backup.sh", "0 stamp-etcd-backup.timer", f"{NOBODY} {partial}"]
 
     # A folder without backups is removed.

@@ -1,6 +1,7 @@
-"""How a failed trial start is reported.
+"""How a failed *trial start* is reported: a temporary etcd that tries new settings before any member is stopped.
 
-With the exit codes CLIENTS, MEMBERS and OTHERS, etcd runs, but the handshake with clients, new or running members fails.
+The script exits with 1 if that etcd does not start. With the three other codes it runs, but a TLS handshake fails:
+`CLIENTS` with a client, `MEMBERS` with a new member, and `OTHERS` with the running members.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ NO_COMMON_CIPHER = (
 
 
 @pytest.mark.parametrize(
+    # The script's exit code and error output, and then parts of the expected message and hint.
     ("code", "text", "expected", "hint"),
     [
         (

@@ -1,4 +1,8 @@
-"""The steps that maintain a database, on this machine, with a fake etcdctl that gives etcd's real answers."""
+"""The steps that maintain a database, on this machine, with a fake etcdctl that gives etcd's real answers.
+
+A *copy* is a file db.tmp.* that an interrupted defragmentation has left. For `Defragment`, `size` is the database's bytes,
+`used` those that must be copied, and `stall` the expected seconds without an answer.
+"""
 
 from __future__ import annotations
 
@@ -57,8 +61,8 @@ def run(step: Any) -> None:
 @runs("data/defrag_room", "data/defrag_room.owner", "etcdctl/change")
 def test_defrag_denied_by_auth_names_the_missing_root_role(etcdctl: MakeEtcdctl, tmp_path: Path) -> None:
     denial = "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
-    log = f"""echo '{{"level":"warn","error":"{denial}"}}' >&2"""
-    program = etcdctl(f"{log}; echo 'Failed to defragment etcd member[x] ({denial})' >&2; exit 1")
+    json_log_line = f"""echo '{{"level":"warn","error":"{denial}"}}' >&2"""
+    program = etcdctl(f"{json_log_line}; echo 'Failed to defragment etcd member[x] ({denial})' >&2; exit 1")
     with pytest.raises(CommandFailed, match="permission denied") as caught:
         run(Defragment("n1", program, str(make_data_dir(tmp_path)), size=100, used=100, stall=1.0))
     assert "level" not in caught.value.message
@@ -74,6 +78,7 @@ def make_data_dir(folder: Path) -> Path:
 
 
 def make_copy(data_dir: Path, name: str, size: int, age: float = 60) -> Path:
+    """Write a copy of `size` bytes that was last changed `age` seconds ago."""
     path = data_dir / f"member/snap/db.tmp.{name}"
     path.write_bytes(b"x" * size)
     os.utime(path, (time.time() - age,) * 2)
@@ -85,9 +90,9 @@ def test_only_old_and_unopened_database_copies_are_removed(tmp_path: Path) -> No
     data_dir = make_data_dir(tmp_path)
     old = make_copy(data_dir, "1", size=300)
     older = make_copy(data_dir, "22", size=40)
-    fresh = make_copy(data_dir, "333", size=5000, age=-3600)
-    open_ = make_copy(data_dir, "4444", size=5000)
-    with open_.open("rb"):
+    fresh = make_copy(data_dir, "333", size=5000, age=-3600)  # dated in the future, so it stays fresh
+    held_open = make_copy(data_dir, "4444", size=5000)
+    with held_open.open("rb"):
         copies = database_copies.find_copies(LOCAL_HOST, str(data_dir))
         assert copies.leftover_bytes == 340  # the bytes of `old` and `older`
         assert copies.free > 0
@@ -95,7 +100,7 @@ def test_only_old_and_unopened_database_copies_are_removed(tmp_path: Path) -> No
     assert not old.exists()
     assert not older.exists()
     assert fresh.exists()
-    assert open_.exists()
+    assert held_open.exists()
     assert (data_dir / "member/snap/db").exists()
 
 
@@ -110,7 +115,7 @@ def test_a_defragmentation_looks_for_room_first(tmp_path: Path, etcdctl: MakeEtc
     free = database_copies.find_copies(LOCAL_HOST, data_dir).free
     with pytest.raises(Refused, match="the member was not defragmented"):
         run(Defragment("n1", etcdctl("exit 0"), data_dir, size=2 * free, used=2 * free, stall=1.0))
-    assert not (tmp_path / "calls").exists()
+    assert not (tmp_path / "calls").exists()  # etcdctl never ran
     run(Defragment("n1", etcdctl("exit 0"), data_dir, size=100, used=100, stall=1.0))
     assert calls(tmp_path) == ["--command-timeout=3600s defrag"]
 
@@ -172,6 +177,7 @@ def test_etcdctl_error_is_reported_without_its_json_log(etcdctl: MakeEtcdctl) ->
 def test_alarms_are_disarmed(
     tmp_path: Path, etcdctl: MakeEtcdctl, raised: str, agreed: bool, disarmed: bool
 ) -> None:
+    # The fake answers `alarm list` with the raised alarms. Its arguments are: the endpoint, `alarm`, and the verb.
     run(DisarmAlarms("n1", etcdctl(f'[ "$3" = disarm ] || printf "%s" "{raised}"'), agreed))
     assert calls(tmp_path) == ["alarm list", *(["alarm disarm"] if disarmed else [])]
 
@@ -189,6 +195,7 @@ def test_disarm_is_refused_if_a_corrupt_alarm_was_raised_meanwhile(
 @runs("etcdctl/try_write")
 def test_write_check_uses_a_transaction_that_never_writes(tmp_path: Path, etcdctl: MakeEtcdctl) -> None:
     run(ProveWrites("n1", etcdctl(f"cat >{tmp_path}/txn")))
+    # No revision is below 0, so the `put` never runs. A full database refuses the transaction all the same.
     assert (tmp_path / "txn").read_text() == 'mod("etcdctl-remote") < "0"\n\nput etcdctl-remote x\n\n\n'
 
     failing = etcdctl("cat >/dev/null; echo 'Error: etcdserver: mvcc: database space exceeded' >&2; exit 1")
@@ -221,7 +228,7 @@ def test_corrupt_alarm_is_raised_for_a_member_by_its_id() -> None:
     assert member.asked == [("/v3/maintenance/alarm", body)]
     assert member.closed is True
 
-    silent: Any = Member(refuses="the JSON gateway is off there")
+    refusing: Any = Member(refuses="the JSON gateway is off there")
     with pytest.raises(Failed, match="the JSON gateway is off there") as caught:
-        run(RaiseCorruptAlarm("n1", target="n3", member_id=7, connect=lambda: silent))
+        run(RaiseCorruptAlarm("n1", target="n3", member_id=7, connect=lambda: refusing))
     assert "run `sudo systemctl disable --now etcd` on n3" in caught.value.hint
