@@ -410,7 +410,7 @@ def test_start_is_refused_with_too_few_members_for_a_quorum(tmp_path: Path) -> N
     )
 
 
-def test_stop_and_may_refuse_a_running_member_that_lost_its_certificate(tmp_path):
+def test_stop_refuses_a_running_member_that_lost_its_certificate(tmp_path):
     """We cannot connect to the member any more, but it serves its open connections, and would not start again."""
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe()
