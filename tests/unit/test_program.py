@@ -202,7 +202,8 @@ def test_an_error_in_json_is_one_document(task: str, tmp_path: Path) -> None:
 
 
 def test_the_environment_names_the_inventory(tmp_path: Path) -> None:
-    for name in ("inventory.yaml", "env.yaml", "flag.yaml"):
+    names = ("inventory.yaml", "env.yaml", "flag.yaml")
+    for name in names:
         (tmp_path / name).write_text(f"unknown: {name}\n")
     env = {ENVIRONMENT: "env.yaml"}
     for words, extra, chosen in (
@@ -213,12 +214,7 @@ def test_the_environment_names_the_inventory(tmp_path: Path) -> None:
         process = run(*words, folder=tmp_path, env=extra)
         assert process.returncode == exit_codes.USAGE
         # Each inventory is invalid, so the place of the error shows which one was read.
-        assert f"{chosen}:1:1" in process.stderr
-        assert not any(
-            f"{other}:1:1" in process.stderr
-            for other in ("inventory", "env.yaml", "flag.yaml")
-            if other not in chosen
-        )
+        assert [name for name in names if f"{name}:1:1" in process.stderr] == [chosen]
 
 
 @pytest.mark.parametrize("output", ["text", "json"])

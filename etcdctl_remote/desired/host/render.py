@@ -26,8 +26,8 @@ LAST_SYSTEMD_WITH_ASSERTS = 252
 FOUNDING_ARGUMENTS = "--initial-cluster-state=existing $ETCDCTL_REMOTE_FIRST_START"
 """The arguments of a member that founds the cluster. Only its first start may have the state `new`.
 
-Until the host's marker (a link) shows that the member has run, the unit sets the variable to the same flag with `new`, and
-etcd takes the last value. An empty or unset variable adds no argument, so the member also starts if a drop-in clears it.
+Until the host's marker (a link) shows that the member has run, the variable holds `--initial-cluster-state=new`, and
+etcd takes the last value. Later it is unset and adds no argument, so the member also starts if a drop-in clears it.
 """
 
 
@@ -48,7 +48,7 @@ def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: 
     if founding:
         arguments["initial-cluster-state"] = FOUNDING_ARGUMENTS
     by_command = guards_by_command(platform.systemd, selinux=platform.selinux)
-    # The template has lines of its own for these options. An empty line from the operator would clear them, so drop it.
+    # The template has lines of its own for these options. An empty line from the operator must clear only theirs.
     our_hooks = ("ExecStartPost", "ExecStartPre") if founding or by_command else ("ExecStartPost",)
     options = {
         key: _after_last_reset(lines) if key in our_hooks else lines for key, lines in service_options.items()

@@ -20,6 +20,7 @@ def odd_flags(setup: MemberSetup, others: Sequence[MemberSetup]) -> list[str]:
     odd = []
     for flag in flags:
         usual = {_comparable(other, flag) for other in others}
+        # A value that all members share is never odd, although it may contain the address of only one.
         is_identical = all(other.flags.get(flag) == setup.flags.get(flag) for other in others)
         others_agree = len(usual) == 1
         if others_agree and _comparable(setup, flag) not in usual and not is_identical:

@@ -118,7 +118,7 @@ def plan(desired: DesiredState, state: ClusterState, before: Generation, targets
     if not state.has_quorum:
         raise lost_quorum(desired, state)
     drift = planner.plan(replace(desired, generation=before), state)  # what a plain deploy would change
-    # A certificate that is not an application's may be a node's old one, which a node that lacks a deploy still uses.
+    # A certificate that is not an application's may be a node's old one. The node uses it until the next deploy.
     unregistered = [target.revoked.serial for target in targets if not target.in_register]
     if drift and any(_is_newly_refused(desired, state, serial) for serial in unregistered):
         switch_certificates.refuse_lost_revocations(replace(desired, generation=before), state)

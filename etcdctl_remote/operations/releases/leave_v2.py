@@ -2,8 +2,8 @@
 
 etcd 3.6 exits if its last raft snapshot has a v2 key, or if any later entry of the log is a v2 request, even a read. So
 the keys are removed, the API is turned off on all members, and only then each writes a snapshot. 3.5 cannot be asked for
-a snapshot, so the members run with a low `snapshot-count` until they restart with 3.6. The keys that are saved are read
-from such a snapshot too, because the API does not list all of them. They are removed through the API, so it must be on.
+a snapshot, so the members run with a low `snapshot-count` until they restart with 3.6. The keys are saved to a file before
+their removal. They are read from such a snapshot, because the API does not list all; to remove them, the API must be on.
 """
 
 from __future__ import annotations
@@ -82,14 +82,16 @@ def _remove_keys_and_turn_off(
             )
         return tuple(dict.fromkeys(key for member in files for key in member.keys))
 
-    if keys := restart_and_read_keys([usage.api.node], enabled=usage.enabled):
+    keys = restart_and_read_keys([usage.api.node], enabled=usage.enabled)
+    if keys:
         restart_members(session, _with_v2(change, enabled=True), running)
         if usage.enabled:
             refuse_written(usage.keys, usage.api.listed())  # if a client has written since the plan
         session.execute(Plan("remove the v2 keys", (_removal_stage(usage, keys),)))
         session.ui.tell(f"{usage.keys_file} has the removed keys: {format_keys(keys)}")
     record_v2_off(session)
-    if remaining_keys := restart_and_read_keys(change.nodes, enabled=False):
+    remaining_keys = restart_and_read_keys(change.nodes, enabled=False)
+    if remaining_keys:
         raise Refused(
             f"a client has written {format_keys(remaining_keys)} just before the v2 API was turned off",
             "move it to the v3 API. If it needs the v2 API until then, set `enable-v2: true` and run `deploy`",

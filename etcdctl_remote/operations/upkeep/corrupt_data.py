@@ -64,7 +64,7 @@ def _report_and_refuse(
         raise refusal(comparison)
     plan = plan_named_alarm(session, state, comparison.differing[0])
     dry_run_note = ""
-    if plan and not confirm_and_execute(session, consent, plan, state):
+    if plan and not confirm_and_execute(session, consent, plan, state):  # false in a dry run
         dry_run_note = (
             "without --dry-run, this task first reports the member with the wrong data to etcd; then "
         )
@@ -76,7 +76,7 @@ def _report_and_refuse(
 
 
 def plan_named_alarm(session: Session, state: ClusterState, name: str) -> Plan:
-    """Plan an alarm for a member that has none, if an active alarm names no member. Another member gets the request."""
+    """If etcd's alarm names no member, plan one that names this member. Another member gets the request."""
     id = state.hosts[name].member_id or NO_ID
     alarms = alarms_by_member(state)
     other_node, _ = membership.choose_voter(state, but=[name])
