@@ -27,7 +27,7 @@ FOUNDING_ARGUMENTS = "--initial-cluster-state=existing $ETCDCTL_REMOTE_FIRST_STA
 """The arguments of a member that founds the cluster. Only its first start may have the state `new`.
 
 Until the host's marker (a link) shows that the member has run, the variable holds `--initial-cluster-state=new`, and
-etcd takes the last value. Later it is unset and adds no argument, so the member also starts if a drop-in clears it.
+etcd takes the last value. Later it is empty and adds no argument, so the member also starts if a drop-in clears it.
 """
 
 
