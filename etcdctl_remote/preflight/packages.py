@@ -21,7 +21,7 @@ _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9+._:-]{0,99}")
 _CONTROLS_ETCD = re.compile(
     r"(systemctl|service|systemd-update-helper|deb-systemd-invoke|invoke-rc\.d)\s[^#]*(?<![\w@.-])etcd(?:\.service)?(?![\w@.-])"
 )
-"""A command for the service `etcd`: `systemctl restart etcd.service` matches, `systemctl stop etcd-proxy` does not."""
+"""A command that controls the service `etcd` or `etcd.service`, but not one such as `etcd-proxy`."""
 _DELETES_USER = re.compile(r"\b(userdel|deluser)\s")
 
 
@@ -80,7 +80,7 @@ def _find_deletions(cluster: ClusterSpec, script: Iterable[str]) -> Iterator[str
     """Name our directories and user if the script removes them. Removing a parent directory counts too."""
     for line in script:
         if re.search(r"\brm\s", line):
-            # The absolute paths in the line: `rm -rf /var/lib/etcd/*` gives /var/lib/etcd.
+            # The absolute paths in the line: `rm -rf /data/etcd/*` gives /data/etcd.
             removed = [path.rstrip("/*") for path in re.findall(r"(?<![\w.])/[^\s;'\"|&)]+", line)]
             for path in (*cluster.paths.directories, cluster.paths.config):
                 if any(f"{path}/".startswith(f"{parent}/") for parent in removed if parent):

@@ -175,7 +175,7 @@ def read_simulated_data(monkeypatch, world_of, waits=()):
     for reader in ("in_file", "on_host"):
         monkeypatch.setattr(old_keys, reader, lambda *_: old_keys.OldKeys(revision=2))
     for module in (ending, rebuild):
-        monkeypatch.setattr(module, "verify_members", lambda *_: None)
+        monkeypatch.setattr(module, "verify_members", lambda *_, **__: None)
     monkeypatch.setattr(drill.DrillSite, "has_version", False)
     monkeypatch.setattr(apply, "acquire_for_hosts", lambda *_: FAKE_ARCHIVE)
     skip_settling(monkeypatch)

@@ -50,7 +50,7 @@ def test_no_text_is_compared_searched_or_cut() -> None:
         'str(step).endswith("from the member list")',
         're.match("remove (.*)", str(entry.get("step")))',
         'PATTERN.search(entry["title"])',
-        'any("expired on" in line for line in generation.issued)',
+        'any("expired on" in line for line in generation.unsaved_changes)',
         '"it is down" in plan.notes',
         '[line.partition(" ")[0] for line in status.advice]',
         '(gates.name_unhealthy(now, name) or "").removeprefix(name)',

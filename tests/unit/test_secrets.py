@@ -291,12 +291,12 @@ class Audit:
     """A fake of the kernel's audit, which has a fixed status and refuses every rule."""
 
     def __init__(self, enabled: int = 0, pid: int = 0) -> None:
-        self.state = (0, enabled, 0, pid, 0, 64, 0, 0)  # the fields of the kernel's `audit_status`
+        self.state = SimpleNamespace(enabled=enabled, pid=pid, backlog_limit=64, lost=0)
 
-    def status(self) -> tuple[int, ...]:
+    def status(self) -> SimpleNamespace:
         return self.state
 
-    def set(self, *_: int) -> None:
+    def set(self, **_: int) -> None:
         pass
 
     def ask(self, *_: object) -> bytes:

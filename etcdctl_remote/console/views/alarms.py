@@ -18,10 +18,10 @@ def alarms_table(alarms: Alarms) -> Table:
         )
         for alarm in alarms.active
     )
+    after = () if rows else (Cell("no alarm is active", "green"),)
     if not alarms.known:
-        unknown = Cell("the alarms are unknown: no member responds; see `status`", "red")
-        return Table(HEADINGS, rows, after=(unknown,))
-    return Table(HEADINGS, rows, after=() if rows else (Cell("no alarm is active", "green"),))
+        after = (Cell("the alarms are unknown: no member responds; see `status`", "red"),)
+    return Table(HEADINGS, rows, after=after)
 
 
 def alarms_document(alarms: Alarms) -> dict[str, object]:

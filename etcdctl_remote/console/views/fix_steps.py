@@ -29,7 +29,7 @@ _ANY_COMMAND_BUT_LOGS = re.compile("`(?!logs )")
 _PUNCTUATION = " ,.:;"
 
 
-class Row(NamedTuple):
+class FixRow(NamedTuple):
     label: str
     text: str
 
@@ -57,7 +57,7 @@ def _split(text: str, boundary: str) -> list[str]:
     return [text[start:end] for start, end in zip((0, *ends), (*ends, None), strict=True)]
 
 
-def rows(fixes: Sequence[str], advised: set[str]) -> Iterator[Row]:
+def rows(fixes: Sequence[str], advised: set[str]) -> Iterator[FixRow]:
     """Lay out the fixes of one finding. `advised` collects the commands shown so far, which are not repeated.
 
     The fixes differ only in their node, so each fix after the first adds only the commands for its node, without `logs`.
@@ -69,7 +69,7 @@ def rows(fixes: Sequence[str], advised: set[str]) -> Iterator[Row]:
     later_commands = [row for row in later_rows if _ANY_COMMAND_BUT_LOGS.match(row.text)]
     for index, row in enumerate(first_rows + later_commands):
         default_label = "fix" if index == 0 else ""
-        yield Row(row.label or default_label, _abbreviate_repeat(row.text, advised))
+        yield FixRow(row.label or default_label, _abbreviate_repeat(row.text, advised))
 
 
 def _abbreviate_repeat(text: str, advised: set[str]) -> str:
@@ -85,7 +85,7 @@ def _abbreviate_repeat(text: str, advised: set[str]) -> str:
     return text
 
 
-def _fix_rows(fix: str) -> Iterator[Row]:
+def _fix_rows(fix: str) -> Iterator[FixRow]:
     """Split a fix into rows. The words after a command stay in its row, up to the end of their clause."""
     for sentence in _split(fix, "[.;] "):
         # `split` gives text, command, text, command, …, text. `unplaced` is the text that is in no row yet.
@@ -95,13 +95,13 @@ def _fix_rows(fix: str) -> Iterator[Row]:
         for number, (command, text_after) in enumerate(zip(commands, texts_after, strict=True), 1):
             prose, label = _split_off_label(unplaced)
             if prose:
-                yield Row(label="", text=prose)
+                yield FixRow(label="", text=prose)
             row_break = _BREAK_AFTER_LAST_COMMAND if number == len(commands) else _BREAK_BETWEEN_COMMANDS
             rest_of_row, *after_break = row_break.split(text_after, maxsplit=1)
-            yield Row(label, command + rest_of_row)
+            yield FixRow(label, command + rest_of_row)
             unplaced = "".join(after_break)
         if unplaced:
-            yield Row(label="", text=unplaced)
+            yield FixRow(label="", text=unplaced)
 
 
 def _split_off_label(text: str) -> tuple[str, str]:
