@@ -68,12 +68,14 @@ def test_an_adoption_is_undone_half_way_and_at_the_end(lab_factory, tmp_path, na
 
 
 @pytest.mark.timeout(1800)
-def test_a_run_killed_after_any_step_is_finished_from_another_computer(lab3, tmp_path):
+@pytest.mark.parametrize("first_step", [pytest.param(0, id="even"), pytest.param(1, id="odd")])
+def test_a_run_killed_after_any_step_is_finished_from_another_computer(lab3, tmp_path, first_step):
+    """Each step takes up to three minutes beside another lab, so two cases share the steps."""
     installer = INSTALLERS["kubespray"]
     with installed(lab3, installer, tmp_path):
         adopting.write_inventory(lab3)
         before = adopting.files(lab3)
-        for step in itertools.count():
+        for step in itertools.count(first_step, step=2):
             with adopting.traffic(lab3, installer, tmp_path, wait=1.0):
                 # Kill the run after n2's step with this number. Once the number is past n2's last step, the run
                 # succeeds.
