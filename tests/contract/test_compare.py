@@ -45,7 +45,7 @@ class Member:
     process: subprocess.Popen
     client: tuple[str, ...]  # the etcdctl command that reaches it
     data: str
-    listed: tuple[str, ...] = ()
+    initial_cluster: tuple[str, ...] = ()
     peer_url: str = ""
 
     def ask(self, *words):
