@@ -7,6 +7,7 @@ backup's `pki` is the archive of certificates beside it. `seal` encrypts a file 
 
 from __future__ import annotations
 
+import time
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -337,3 +338,23 @@ def test_key_scan_belongs_to_the_copy_that_was_chosen(
     flip_bit(stores[0].path / backup.name)
     fetched = Fetcher(cluster_spec(), stores, spool, scan_keys=True).take(backup.name)
     assert fetched.key_scan.result() == snapshot_bytes(backup)
+
+
+def test_damaged_copy_is_removed_only_after_its_scan_has_ended(
+    stores: tuple[Folder, Folder], spool: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The space of a removed file is not free for the next copy while a scan has it open."""
+    existed_at_end = []
+
+    def slow_scan(path: Path) -> None:
+        time.sleep(0.2)  # longer than the checksum takes
+        existed_at_end.append(path.exists())
+
+    monkeypatch.setattr(old_keys, "in_file", slow_scan)
+    store, _ = stores
+    backup = put_backup(store, manifest())
+    flip_bit(store.path / backup.name)
+    with pytest.raises(Damaged):
+        Fetcher(cluster_spec(), [store], spool, scan_keys=True).take(backup.name)
+    assert existed_at_end == [True]
+    assert list(spool.iterdir()) == []
