@@ -18,7 +18,7 @@ from ...values.codes import Coded
 from ...values.quantities import pluralize
 from ..state import ClusterState, HostState
 
-_ASIDE = "moved-aside.first-start"
+FIRST_DATA = "moved-aside.first-start"
 CAUSE = (
     "etcd ignores initial-cluster, because its data is that of a cluster of one. Debian's package creates such data when "
     "it is installed, and so does a plain snapshot restore"
@@ -79,7 +79,7 @@ class FirstIdentity:
 
     @property
     def _aside(self) -> str:
-        return f"{self.data}/{_ASIDE}"
+        return f"{self.data}/{FIRST_DATA}"
 
     def advise_moving(self) -> str:
         """Say how the data is moved aside, and what that costs: no caller has proof that it holds no keys."""
@@ -107,5 +107,5 @@ class FirstIdentity:
             return ""
         return (
             ". To bring its v3 keys into the cluster afterwards, run "
-            f"`restore --from {self.node}:{_ASIDE} --foreign --prefix /`, or with the prefix that they have"
+            f"`restore --from {self.node}:{FIRST_DATA} --foreign --prefix /`, or with the prefix that they have"
         )

@@ -13,7 +13,9 @@ from itertools import combinations, permutations
 
 from ...values import untrusted
 from ...values.codes import Coded, code_of
+from ...values.quantities import join_words
 from ..state import ClusterState, HostState
+from .first_identity import FIRST_DATA
 
 _SPLIT = "several-clusters"
 _ALONE_CODE = "serves-alone"
@@ -60,8 +62,20 @@ def describe_split(state: ClusterState) -> str:
     return (
         f"the cluster is split: {'; '.join(sides)}. A member was restored on its own, or started without its data or "
         "with --force-new-cluster, or it keeps the identity of a first start before it was configured. "
-        "Delete no data. `recover --node NODE` gives all members the data of one, and saves "
+        f"Delete no data. {_advise_on_outsiders(state)}`recover --node NODE` gives all members the data of one, and saves "
         "the other sides as backups. If members were removed on purpose, delete them from the inventory instead"
+    )
+
+
+def _advise_on_outsiders(state: ClusterState) -> str:
+    """Say what must precede `recover`, which refuses a host whose cluster ID is not the inventory's."""
+    outsiders = sorted(name for name, why in state.unreachable.items() if code_of(why) == "first-identity")
+    if not outsiders:
+        return ""
+    return (
+        f"No task replaces or saves the data of {join_words(outsiders)}. To give it up, first stop etcd there, and rename "
+        f"member in its data directory to {FIRST_DATA}; later, `restore --from NODE:{FIRST_DATA} --foreign --prefix /` "
+        "can fetch its v3 keys. "
     )
 
 

@@ -182,4 +182,5 @@ def loss_note(state: ClusterState, size: int, choice: Choice) -> str:
         return (
             f"the cluster keeps only the data of {best.node}, and loses the writes that only {given_up} took"
         )
-    return f"any writes that the other {pluralize(size - 1, 'member')} acknowledged {after} will be lost"
+    writers = f"the other {pluralize(size - 1, 'member')}" if size > 1 else "the cluster"
+    return f"any writes that {writers} acknowledged {after} will be lost"

@@ -28,6 +28,14 @@ mv /etc/default/etcd /etc/default/etcd.later
 systemctl start etcd
 mv /etc/default/etcd.later /etc/default/etcd
 systemctl restart etcd"""
+# Starts etcd empty with only itself in initial-cluster, and then restarts it with the whole list.
+START_WITH_OWN_URL = """set -e; systemctl stop etcd
+rm -r /var/lib/etcd/default
+cp /etc/default/etcd /etc/default/etcd.later
+echo "ETCD_INITIAL_CLUSTER=$1=http://$2:2380" >>/etc/default/etcd
+systemctl start etcd
+mv /etc/default/etcd.later /etc/default/etcd
+systemctl restart etcd"""
 
 
 def first_command(advice):
@@ -87,6 +95,27 @@ def test_three_such_hosts_become_one_cluster(lab_factory, tmp_path):
         attached.run_advised(lab, recover)
         attached.await_healthy(lab)
         assert execute(lab.nodes[2], "etcdctl get /n1").split() == ["/n1", "own"]
+
+
+def test_three_hosts_with_different_first_identities_become_one_cluster_with_all_keys(lab_factory, tmp_path):
+    lab = lab_factory(nodes=3)
+    first, second, third = lab.nodes
+    with installed_cluster(lab, PACKAGE, tmp_path):
+        each(lab.nodes, lambda node: execute(node, START_WITH_OWN_URL, node.name, node.address))
+        execute(first, "etcdctl put /n1 own")
+        adopting.attach(lab)
+        execute(second, "etcdctl put /n2 own")
+        (advice,) = attached.status(lab)["advice"]
+        assert "No task replaces or saves the data of n2 and n3" in advice
+
+        (aside,) = re.findall(r"rename member in its data directory to (\S+);", advice)
+        for node in (second, third):
+            execute(node, 'systemctl stop etcd; cd /var/lib/etcd/default && mv member "$1"', aside)
+        restore_keys, recover = re.findall("`(.+?)`", advice)
+        attached.run_advised(lab, recover.replace("NODE", "n1"))
+        attached.await_healthy(lab)
+        attached.run_advised(lab, restore_keys.replace("NODE", "n2"))
+        assert execute(third, "etcdctl get --prefix /n").split() == ["/n1", "own", "/n2", "own"]
 
 
 def test_only_the_hosts_without_v2_keys_get_the_command_that_moves_their_data(lab_factory, tmp_path):
