@@ -69,11 +69,13 @@ def _former_cluster(member: MemberFacts, ours: Sequence[MemberFacts]) -> Connect
     problem = f"{node} has the data of the cluster in which {others} have served before, and they have begun another one"
     if revisions := [other.observed.endpoint.revision for other in ours if other.observed.endpoint]:
         problem += f", which is at revision {max(revisions)}"
+    if any(other.may_be_restored for other in ours):
+        problem += ". That cluster has been restored or used, so its data may be the newer"
     fix = (
-        f"delete nothing: {node} may have the only copy of your keys. To go back to its data, run `backup`, stop etcd on "
-        f'{others}, move their folders member/ aside, set cluster_id to "{cluster_id:x}" in the inventory, and run '
-        f"`recover --node {node}`. Only if the new cluster has your keys, stop {node}, move its member/ aside, and run "
-        f"`replace-node --name {node}`"
+        f"delete nothing, and first check whether the new cluster has your keys. If so, stop {node}, move its member/ "
+        f"aside, and run `replace-node --name {node}`. If not, {node} may have the only copy of your keys. To go back to "
+        f"its data and give up all later writes, run `backup`, stop etcd on {others}, move their folders member/ aside, "
+        f'set cluster_id to "{cluster_id:x}" in the inventory, and run `status`'
     )
     symptom = Coded("wrong-data", problem)
     return ConnectionCause(node, IDENTITY, symptom, fix, Basis.CERTAIN, victims=frozenset({node}))

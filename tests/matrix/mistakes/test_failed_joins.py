@@ -178,5 +178,6 @@ def test_the_last_member_with_the_keys_is_not_blamed_for_a_rebuilt_majority(clus
     for node in nodes:
         execute(node, f"systemctl stop etcd; mv {DATA}/member {DATA}/member.new")
     adopting.edit(cluster.lab, cluster_id=re.search('cluster_id to "([0-9a-f]+)"', advice)[1])
-    attached.run_advised(cluster.lab, "recover --node n1")
+    next_advice = " ".join(attached.status(cluster.lab)["advice"])
+    attached.run_advised(cluster.lab, re.search("`(recover.*?)`", next_advice)[1])
     cluster.await_working()

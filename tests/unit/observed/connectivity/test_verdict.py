@@ -283,9 +283,14 @@ def test_a_member_whose_cluster_the_others_have_left_is_not_blamed(cluster):
         cluster.change(node, member_list=(*LIST[:2], UNSTARTED[2]))
     cluster.change_observed("n3", ids_in_log=IDS_OF_ANOTHER_CLUSTER)
     line = assert_one_advice(
-        cluster, "n3 may have the only copy", 'cluster_id to "c2"', "`recover --node n3`"
+        cluster, "n3 may have the only copy", 'cluster_id to "c2"', "first check whether"
     )
     assert "`sudo" not in line
+    assert "--node" not in line  # it would skip the comparison with other members and with backups
+    assert "may be the newer" not in line
+
+    cluster.change_host_facts("n1", has_snapshot=True)
+    assert_one_advice(cluster, "has been restored or used, so its data may be the newer")
 
 
 def test_a_former_member_is_never_advised_to_start_without_its_data(cluster):
