@@ -17,7 +17,6 @@ Dangers, and what is done about them:
 
 from __future__ import annotations
 
-from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -119,10 +118,12 @@ def _source_to_advise(survey: CopySurvey) -> str:
     """Choose a member for the advice, if all run already. Its data is compared here, because `--node` skips that."""
     state = survey.state
     if not state.unreachable and len(state.up_but_not_serving) == len(state.hosts):
-        with suppress(Problem):
+        try:
             best = choose_member(survey, SalvageRequest("recover", node="", partial=False, dry_run=True))
             _compare_with_backups(survey.ranking, best, named=False)  # refuses if a backup is newer
             return "" if best.damaged else agreeing_log(survey, best).node
+        except Problem as problem:
+            survey.session.ui.warn(f"no member's data is clearly the best: {problem}")
     return ""
 
 

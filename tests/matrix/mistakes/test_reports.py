@@ -251,3 +251,9 @@ def test_recover_refuses_members_that_all_run_and_names_one_to_rebuild_from(clus
     done = drive.run(cluster.lab, "recover", "--confirm", cluster.lab.name)
     assert done.code == exit_codes.REFUSED, str(done)
     assert re.search(r"`recover --node n[123]\b", done.err), str(done)
+
+    execute(cluster.lab.node("n3"), f"echo damaged >{DATA}/member/wal/00000000000000ff-00000000000000ff.wal")
+    in_doubt = drive.run(cluster.lab, "recover", "--confirm", cluster.lab.name)
+    assert in_doubt.code == exit_codes.REFUSED, str(in_doubt)
+    assert "no member's data is clearly the best" in in_doubt.err
+    assert not re.search(r"`recover --node n[123]\b", in_doubt.err)
