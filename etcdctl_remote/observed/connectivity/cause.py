@@ -13,7 +13,8 @@ ROTATE = "run `rotate-certs`"
 DATA_DIR = "data-dir"
 IDENTITY = "identity"
 MEMBER_LIST = "member list"
-"""The topics of the causes that concern a member's data."""
+DATA_TOPICS = (DATA_DIR, IDENTITY, MEMBER_LIST)
+"""The topics of the causes that concern a member's data. During an unfinished restore, these causes mislead."""
 
 
 @dataclass(frozen=True)

@@ -8,12 +8,13 @@ from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.session.connectivity import Connectivity, follow_connections
 from ...engine.session.session import Session
 from ...observed.connectivity import wording
-from ...observed.connectivity.cause import ConnectionCause
+from ...observed.connectivity.cause import DATA_TOPICS, ConnectionCause
 from ...observed.connectivity.evidence import Attempt
 from ...observed.connectivity.setup import Port
 from ...observed.diagnosis.member_cause import describe_cause, nodes_with_own_cause
 from ...observed.host.findings import Finding, Grade
 from ...observed.state import AllLinks, ClusterState
+from ..unfinished.changes import unfinished_restore
 
 
 def check_attached(session: Session) -> tuple[Finding, ...]:
@@ -21,10 +22,20 @@ def check_attached(session: Session) -> tuple[Finding, ...]:
     links = AllLinks(session.fleet.hosts)  # observe the connections between all members
     state = session.observer.examine(observe_stable(session, dials=links, within=SHORT_SETTLE))
     test = follow_connections(session, state, nodes_with_own_cause(session.cluster, state))
-    findings = [_finding(test, cause) for cause in test.causes]
-    explained = {node for cause in test.causes for node in cause.victims}  # unhealthy for a known cause
+    causes = _reliable_causes(session, state, test)
+    findings = [_finding(test, cause) for cause in causes]
+    explained = {node for cause in causes for node in cause.victims}  # unhealthy for a known cause
     findings += _member_findings(session, state, test, explained)
-    return (*findings, *_connection_findings(test, explained | {cause.node for cause in test.causes}))
+    return (*findings, *_connection_findings(test, explained | {cause.node for cause in causes}))
+
+
+def _reliable_causes(session: Session, state: ClusterState, test: Connectivity) -> list[ConnectionCause]:
+    """Leave out the causes about data while a restore is unfinished, and warn of that restore instead."""
+    for change in unfinished_restore(session, state):
+        if change.code == "restore-unfinished":
+            session.ui.warn(change)
+            return [cause for cause in test.causes if cause.topic not in DATA_TOPICS]
+    return list(test.causes)
 
 
 def _finding(test: Connectivity, cause: ConnectionCause) -> Finding:

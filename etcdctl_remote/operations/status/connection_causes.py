@@ -12,7 +12,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...engine.session.connectivity import Connectivity, follow_connections
 from ...engine.session.session import Session
 from ...observed.connectivity.attempt import Reach
-from ...observed.connectivity.cause import DATA_DIR, IDENTITY, MEMBER_LIST, ConnectionCause
+from ...observed.connectivity.cause import DATA_DIR, DATA_TOPICS, ConnectionCause
 from ...observed.connectivity.client_check import verifies
 from ...observed.connectivity.evidence import Attempt, ConnectionEvidence
 from ...observed.connectivity.setup import Port
@@ -59,7 +59,7 @@ def find_connection_causes(session: Session, state: ClusterState, prior: PriorFi
 def _would_mislead(cause: ConnectionCause, prior: PriorFindings, lost_data: Collection[str]) -> bool:
     """Whether to leave a cause out. A member that has lost its data must not be helped to start without it."""
     exits_without_data = cause.symptom.code == "unhealthy" and cause.node in lost_data
-    return exits_without_data or (prior.restoring and cause.topic in (IDENTITY, DATA_DIR, MEMBER_LIST))
+    return exits_without_data or (prior.restoring and cause.topic in DATA_TOPICS)
 
 
 def _has_other_advice(cause: ConnectionCause, prior: PriorFindings) -> bool:

@@ -34,7 +34,7 @@ from .traces import has_left_inventory_version, other_versions_at_next_start, ve
 def unfinished_changes(session: Session, state: ClusterState) -> list[Coded]:
     """List the unfinished changes, the most urgent first. `state` must include the files that `trace_paths` names."""
     return [
-        *_restore(session, state),
+        *unfinished_restore(session, state),
         *(still_paused(session) if state.has_quorum and not state.denied else ()),
         *_adoption(state),
         *_member_changes(session, state),
@@ -45,7 +45,7 @@ def unfinished_changes(session: Session, state: ClusterState) -> list[Coded]:
     ]
 
 
-def _restore(session: Session, state: ClusterState) -> Iterator[Coded]:
+def unfinished_restore(session: Session, state: ClusterState) -> Iterator[Coded]:
     if has_store(session.cluster):  # a managed cluster; an attached one has another kind of record
         note = restore_state.read_note(session.cluster, state)
     else:

@@ -46,6 +46,7 @@ def test_an_undo_reaches_back_before_a_restore_that_failed_on_one_host(lab3, etc
     execute(lab3.nodes[2], FAIL_NEXT_START)
     run(lab3, restore, code=exit_codes.FAILED)
     advice_after_failure = attached.status(lab3)["advice_codes"]
+    assert "has not finished" in run(lab3, "check", code=exit_codes.FAILED).err
 
     execute(lab3.nodes[2], f"rm {DROP_IN}; systemctl daemon-reload")
     run(lab3, restore)
