@@ -81,7 +81,6 @@ def changed_urls(running: Flags, declared: Flags) -> dict[str, str]:
     """Return the URLs that a unit declares, and that its running etcd does not have, by flag."""
     flags = ("listen-client-urls", "advertise-client-urls", "listen-peer-urls")
     changed = {flag: declared.get(flag, "") for flag in flags if declared.get(flag) != running.get(flag)}
-    # A value that is no URL may be one that a shell has yet to expand.
     return {flag: urls for flag, urls in changed.items() if all(map(untrusted.url, urls.split(",")))}
 
 

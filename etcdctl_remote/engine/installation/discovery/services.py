@@ -108,14 +108,15 @@ def read_service(service: FoundService, processes: Sequence[EtcdProcess]) -> Fou
     """Return the etcd that a unit runs or would start."""
     declared = _declared_etcd(service)
     process = next(filter(service.runs, processes), None)
-    is_renamed_etcd = process is not None and service.start.words[:1] == (process.program,)
-    next_flags = declared.flags if service.start.runs_etcd or is_renamed_etcd else {}
+    is_started_directly = process is not None and service.start.words[:1] == (process.program,)
+    next_flags = declared.flags if service.start.runs_etcd or is_started_directly else {}
     if process is None:
         return declared if next_flags else None
+    declares_urls = is_started_directly and "config-file" not in next_flags  # a script may set other ones
     return replace(
         process.with_its_settings(declared),
         differs_from_unit=config.deciding_differences(process.flags, next_flags),
-        next_urls={} if "config-file" in next_flags else config.changed_urls(process.flags, next_flags),
+        next_urls=config.changed_urls(process.flags, next_flags) if declares_urls else {},
         mounts={} if "own_mounts" in process.facts else None,  # `{}`: its paths are not the host's
     )
 

@@ -153,3 +153,17 @@ def test_a_process_without_a_unit_is_the_member_only_with_the_inventorys_data():
     assert find(output, data_dir="/srv/etcd").pid == ETCD_PID
     stopped = find(output, data_dir="/real")
     assert (stopped.pid, stopped.data) == (0, "/real")
+
+
+@pytest.mark.parametrize(
+    ("command", "next_urls"),
+    [
+        ("/usr/bin/etcd", {"listen-client-urls": "http://localhost:2379"}),
+        ("/opt/wrapper/etcd", {}),
+        ("/bin/sh -c exec /usr/bin/etcd --listen-client-urls=http://$HOST.example.com:2379", {}),
+    ],
+)
+def test_the_urls_of_the_next_start_are_known_only_without_a_script(command, next_urls):
+    running = process("/usr/bin/etcd", "--listen-client-urls=http://n1.example.com:2379")
+    service = unit(command, pid=ETCD_PID, variables="ETCD_LISTEN_CLIENT_URLS=http://localhost:2379")
+    assert find(running + service).next_urls == next_urls
