@@ -6,14 +6,14 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from tests import exit_codes
-from tests.cluster import adopting, drive
+from tests.cluster import adopting, attached, drive
 from tests.lab.fixture_types import NEWEST
 from tests.matrix.mistakes.setups import DATA
 from tests.matrix.mistakes.styles import PROGRAM
 
 pytestmark = pytest.mark.cluster
 
-START = f"""systemctl daemon-reload; mkdir {DATA}; cd {DATA}
+START = f"""systemctl daemon-reload; mkdir -p {DATA}; cd {DATA}
 setsid timeout 120 {PROGRAM} "$@" >/dev/null 2>&1 </dev/null & echo $!
 etcdctl put key value >/dev/null"""
 
@@ -34,3 +34,19 @@ def test_its_settings_are_read_from_its_process_and_no_task_stops_it(cluster):
     assert "listens only on http://localhost:2379" in check.out, check
     assert "--listen-client-urls in the command that starts etcd" in check.out, check
     assert restart.code == exit_codes.REFUSED, restart
+
+
+def test_it_is_backed_up_instead_of_the_data_of_a_stopped_unit(cluster):
+    cluster.create_working(NEWEST, "flags")
+    lab = cluster.lab
+    n1 = lab.node("n1")
+    for node in lab.nodes:
+        execute(node, "systemctl stop etcd")
+    pid = execute(n1, START, f"--advertise-client-urls=http://{n1.address}:2379").strip()
+    try:
+        attach = adopting.inspect_hosts(lab, nodes=[n1], task="attach")
+        drive.must(lab, "backup")
+        assert attached.status(lab)["state"] == "healthy"
+    finally:
+        execute(n1, 'kill "$1"', pid)
+    assert f"{DATA}/default.etcd" in attach.out, attach

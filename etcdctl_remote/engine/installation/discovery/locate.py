@@ -74,9 +74,11 @@ def _find(cluster: ClusterSpec, host: Host) -> FoundEtcd:
     scan = search(host, untrusted.matching(untrusted.SERVICE, place.run_by))
     candidates = _read_candidates(host, scan, place)
     etcd = choose(cluster, host.name, candidates)
+    if etcd and not etcd.pid and cluster.cluster_id is None:  # no ID would show that it is a leftover
+        running = [process for process in _read_processes(host, scan) if process.data != etcd.data]
+        etcd = choose(cluster, host.name, [etcd, *running])
     if etcd is None and not (place.run_by or scan.unsupported()):
-        processes = (read_settings(host, process) for process in scan.bare_processes())
-        candidates = list(filter(endpoint_of, processes))  # a drill's etcd has no port
+        candidates = _read_processes(host, scan)
         etcd = choose(
             cluster, host.name, [each for each in candidates if place.data_dir in (None, each.data)]
         )
@@ -112,6 +114,11 @@ def _read_candidates(host: Host, scan: HostScan, place: MemberPlace) -> list[Fou
             if etcd.pid or may_be_member:
                 raise
     return candidates
+
+
+def _read_processes(host: Host, scan: HostScan) -> list[FoundEtcd]:
+    processes = (read_settings(host, process) for process in scan.bare_processes())
+    return list(filter(endpoint_of, processes))  # a drill's etcd has no port
 
 
 def _may_hide_data_in(etcd: FoundEtcd, data: str) -> bool:
