@@ -32,6 +32,9 @@ pytestmark = pytest.mark.cluster
 OLDEST = "3.4.23"
 # A Perl program that opens 1000 connections, and keeps them.
 LEAK_CONNECTIONS = "@held = map { IO::Socket::INET->new($ARGV[0]) or die } 1 .. 1000; sleep"
+# Gives the oracle's key another value of four letters, only in this member's database.
+CHANGE_VALUE = f"""set -e; systemctl stop etcd
+sed -i "s/kept/$1/g" {DATA}/member/snap/db; systemctl start --no-block etcd"""
 # Runs its arguments twice a second.
 REPEAT = 'while sleep 0.5; do "$@"; done'
 # Matches "on each", "on n1" or "on n1, n2 and n3". The group is the text after "on".
@@ -252,7 +255,8 @@ def test_recover_refuses_members_that_all_run_and_names_one_to_rebuild_from(clus
     assert done.code == exit_codes.REFUSED, str(done)
     assert re.search(r"`recover --node n[123]\b", done.err), str(done)
 
-    execute(cluster.lab.node("n3"), f"echo damaged >{DATA}/member/wal/00000000000000ff-00000000000000ff.wal")
+    for name in ("n2", "n3"):
+        execute(cluster.lab.node(name), CHANGE_VALUE, f"at{name}")
     in_doubt = drive.run(cluster.lab, "recover", "--confirm", cluster.lab.name)
     assert in_doubt.code == exit_codes.REFUSED, str(in_doubt)
     assert "no member's data is clearly the best" in in_doubt.err

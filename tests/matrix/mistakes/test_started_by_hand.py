@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from etcdctl_remote.lab import releases
 from etcdctl_remote.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, attached, drive
@@ -45,6 +46,7 @@ def test_it_is_backed_up_instead_of_the_data_of_a_stopped_unit(cluster):
     pid = execute(n1, START, f"--advertise-client-urls=http://{n1.address}:2379").strip()
     try:
         attach = adopting.inspect_hosts(lab, nodes=[n1], task="attach")
+        adopting.edit(lab, release={"archive": releases.pattern()})
         drive.must(lab, "backup")
         assert attached.status(lab)["state"] == "healthy"
     finally:
