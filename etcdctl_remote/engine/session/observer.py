@@ -28,13 +28,12 @@ from ...observed.diagnosis.split import several_serve_alone, without_answers
 from ...observed.host.addresses import AddressFault
 from ...observed.host.owners_files import Reader
 from ...observed.member.answers import SECONDS, TIMEOUT
-from ...observed.member.links import LinkProbe
+from ...observed.member.links import LinkProbe, PeerContext, stored_contexts
 from ...observed.member.matching import case_matched
 from ...observed.member.member_state import NO_LEADER
 from ...observed.member.ports import as_running
 from ...observed.observe import Question, observe, same_activity
 from ...observed.state import MAX_ANSWER_AGE, AllLinks, ClusterState, HostState, clock
-from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...plan.explain import explain
 from ...remote.fleet import Fleet
@@ -110,7 +109,7 @@ class Observer:
 
         hosts, failed = self.fleet.ask_all(observe_and_dial, "observe")
         state = self._with_markers(case_matched(self.cluster, self._cluster_state(hosts, failed, began)))
-        return state if generation is None else self._test_links(generation, state)
+        return state if generation is None else self._test_links(stored_contexts(generation), state)
 
     def _cluster_state(
         self, hosts: Mapping[str, HostState], failed: Mapping[str, Problem], began: float
@@ -143,7 +142,7 @@ class Observer:
             return None
         state = self._with_markers(case_matched(self.cluster, replace(earlier, hosts=hosts, taken_at=began)))
         generation = self.certs.readable()
-        return state if generation is None else self._test_links(generation, state)
+        return state if generation is None else self._test_links(stored_contexts(generation), state)
 
     def examine(self, state: ClusterState) -> ClusterState:
         """Diagnose the unhealthy members with `diagnosis/examine.py`, except those that were stopped cleanly."""
@@ -249,9 +248,9 @@ class Observer:
             return state
         return with_lost_markers(self.cluster, state, self.certs.load())
 
-    def _test_links(self, generation: Generation | None, state: ClusterState) -> ClusterState:
+    def _test_links(self, context_of: PeerContext, state: ClusterState) -> ClusterState:
         """Test the links that metrics report as down, and those whose port may have been closed since."""
-        return LinkProbe(self.fleet, self.contact.link_trials).correct_links(generation, state)
+        return LinkProbe(self.fleet, self.contact.link_trials).correct_links(context_of, state)
 
     def _look(self, question: Question, host: Host) -> HostState:
         """Observe a host and ask its member in parallel. If an active member does not respond, use `etcdctl` there.

@@ -67,7 +67,12 @@ def verifying_context(own: Credential, generation: Generation, speaks: str) -> s
 def peer(generation: Generation, node: str) -> ssl.SSLContext:
     """Return the context of a member that connects to a peer."""
     peers = _trust_bundle(generation, generation.peer_ca_bundle)
-    return _context(ssl.PROTOCOL_TLS_CLIENT, peers, generation.credential(node, Kind.PEER))
+    return context_with_cas(peers, generation.credential(node, Kind.PEER))
+
+
+def context_with_cas(bundle: bytes, own: Credential) -> ssl.SSLContext:
+    """Return the context of a client that presents `own`, and verifies the server with these CAs."""
+    return _context(ssl.PROTOCOL_TLS_CLIENT, bundle, own)
 
 
 def _trust_bundle(generation: Generation, bundle: bytes) -> bytes:

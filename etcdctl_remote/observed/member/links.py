@@ -13,9 +13,10 @@ Where sshd forbids forwarding, or a host gives no clear answer, the metrics are 
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 from itertools import permutations
+from ssl import SSLContext
 from urllib.parse import urlsplit
 
 from ...errors import Problem
@@ -36,6 +37,9 @@ RETRY_SECONDS = 5.0
 """Seconds until a link is tried again: a port that drops packets delays an observation by more than a second."""
 MAX_MEMBERS_FOR_ALL_LINKS = 9
 """The largest cluster in which all reported links are tried. Their number grows with the square; etcd advises seven."""
+
+PeerContext = Callable[[str], SSLContext | None]
+"""Returns the TLS context with which a node's member connects to its peers; None if we cannot connect as it does."""
 
 
 @dataclass(frozen=True)
@@ -82,11 +86,11 @@ class LinkProbe:
     fleet: Fleet
     trials: dict[PeerLink, LinkTrial] = field(default_factory=dict)
 
-    def correct_links(self, generation: Generation | None, state: ClusterState) -> ClusterState:
-        """Return the observation with its links corrected by new connections. `generation` has our certificates."""
-        links = [link for link in links_to_try(state) if self._can_try(link, generation)]
+    def correct_links(self, context_of: PeerContext, state: ClusterState) -> ClusterState:
+        """Return the observation with its links corrected by new connections."""
+        links = [link for link in links_to_try(state) if link.node in self.fleet.hosts]
         due = {f"{link.node} to {link.id:x}": link for link in links if self._is_due(link)}
-        answers = self.fleet.spread(due, lambda link: _is_up(self.fleet.hosts[link.node], link, generation))
+        answers = self.fleet.spread(due, lambda link: _is_up(self.fleet.hosts[link.node], link, context_of))
         for name, answer in answers.items():
             if isinstance(answer, Exception):
                 raise answer
@@ -96,32 +100,36 @@ class LinkProbe:
             hosts[link.node] = _with_link(hosts[link.node], link.id, up=self.trials[link].up)
         return replace(state, hosts=hosts)
 
-    def _can_try(self, link: PeerLink, generation: Generation | None) -> bool:
-        # A link that the metrics report as down is tried with TLS, which needs the member's peer certificate.
-        if link.node not in self.fleet.hosts:
-            return False
-        return link.reported or bool(credential_to_present(generation, (link.node, Kind.PEER)))
-
     def _is_due(self, link: PeerLink) -> bool:
         """Whether to try it now. A link that is up although the metrics say down is tried every time."""
         last = self.trials.get(link)
         return last is None or clock() - last.at >= RETRY_SECONDS or (last.up and not link.reported)
 
 
-def _is_up(host: Host, link: PeerLink, generation: Generation | None) -> bool:
+def stored_contexts(generation: Generation) -> PeerContext:
+    """Take the members' peer certificates from our store."""
+
+    def context_of(node: str) -> SSLContext | None:
+        return peer(generation, node) if credential_to_present(generation, (node, Kind.PEER)) else None
+
+    return context_of
+
+
+def _is_up(host: Host, link: PeerLink, context_of: PeerContext) -> bool:
     if link.reported:
         all_blocked = bool(link.urls) and all(_is_blocked(host, link.pid, url) for url in link.urls)
         return not all_blocked
-    return generation is not None and any(_peer_accepts(host, url, generation) for url in link.urls)
-
-
-def _peer_accepts(host: Host, url: str, generation: Generation) -> bool:
-    """Whether the peer accepts the host's certificate and presents a valid one."""
     try:
-        context = peer(generation, host.name) if urlsplit(url).scheme == "https" else None
+        context = context_of(link.node)
     except (Problem, OSError):
         return False
-    return _try(host, url, PortRequest(context, seconds=LINK_SECONDS)) is Reach.OK
+    return context is not None and any(_peer_accepts(host, url, context) for url in link.urls)
+
+
+def _peer_accepts(host: Host, url: str, context: SSLContext) -> bool:
+    """Whether the peer accepts the host's certificate and presents a valid one."""
+    request = PortRequest(context if urlsplit(url).scheme == "https" else None, seconds=LINK_SECONDS)
+    return _try(host, url, request) is Reach.OK
 
 
 def _is_blocked(host: Host, pid: int, url: str) -> bool:

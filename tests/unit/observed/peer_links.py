@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdctl_remote.observed.member.links import stored_contexts
 from etcdctl_remote.observed.member.member_state import Served, Wire
+from tests.unit.observed.certificates.tls_servers import OURS
 from tests.unit.plan.clusters import Voter, cluster_state
 
 ALL = frozenset((1, 2, 3))  # the member IDs of n1, n2 and n3
 N1 = "10.226.82.11"
 N2 = "10.226.82.12"
 N3 = "10.226.82.13"
+OUR_CONTEXTS = stored_contexts(OURS)
 
 
 def state_with_links(links, *members, age=60.0):

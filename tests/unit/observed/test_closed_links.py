@@ -21,10 +21,9 @@ from etcdctl_remote.observed.member.links import (
 from etcdctl_remote.plan.quorum_gate import Act, Intent, may
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Result
-from tests.unit.observed.certificates.tls_servers import OURS
 from tests.unit.plan.clusters import Voter
 
-from .peer_links import ALL, N2, N3, state_with_links
+from .peer_links import ALL, N2, N3, OUR_CONTEXTS, state_with_links
 
 
 class Tunnel:
@@ -83,7 +82,7 @@ def links_of(state, name):
 )
 def test_link_is_dropped_only_if_a_new_connection_clearly_fails(answer, stands):
     host = DiallingHost("n1", {N2: answer})
-    state = LinkProbe(Fleet({"n1": host})).correct_links(OURS, state_with_links({}))
+    state = LinkProbe(Fleet({"n1": host})).correct_links(OUR_CONTEXTS, state_with_links({}))
     assert links_of(state, "n1") == ({2, 3} if stands else {3})
     assert sorted(host.dialled) == ([N2, N3] if stands else [N2, N2, N3])  # a failure is tried again as etcd
 
@@ -92,7 +91,9 @@ def test_link_stands_if_only_etcd_may_connect():
     host = DiallingHost(
         "n1", {N2: ConnectionRefusedError(), N3: ConnectionRefusedError()}, open_for_etcd=(N2,)
     )
-    assert links_of(LinkProbe(Fleet({"n1": host})).correct_links(OURS, state_with_links({})), "n1") == {2}
+    assert links_of(
+        LinkProbe(Fleet({"n1": host})).correct_links(OUR_CONTEXTS, state_with_links({})), "n1"
+    ) == {2}
 
 
 @dataclass
@@ -113,12 +114,12 @@ def test_link_is_dropped_after_two_timeouts_and_probed_again_later(monkeypatch):
     probe = LinkProbe(Fleet({"n1": host}))
     state = state_with_links({"n1": frozenset((2,))}, Voter(), Voter())
     for _ in range(2):
-        assert links_of(probe.correct_links(OURS, state), "n1") == set()
+        assert links_of(probe.correct_links(OUR_CONTEXTS, state), "n1") == set()
         assert host.dialled == [N2, N2]  # the second round does not dial again
 
     host.now += RETRY_SECONDS
     host.answers.clear()
-    assert links_of(probe.correct_links(OURS, state), "n1") == {2}
+    assert links_of(probe.correct_links(OUR_CONTEXTS, state), "n1") == {2}
 
 
 def test_single_timeout_does_not_drop_a_link(monkeypatch):
@@ -135,14 +136,14 @@ def test_single_timeout_does_not_drop_a_link(monkeypatch):
 
     host.dial = fail_only_once
     state = state_with_links({"n1": frozenset((2,))}, Voter(), Voter())
-    assert links_of(LinkProbe(Fleet({"n1": host})).correct_links(OURS, state), "n1") == {2}
+    assert links_of(LinkProbe(Fleet({"n1": host})).correct_links(OUR_CONTEXTS, state), "n1") == {2}
 
 
 def test_gate_refuses_a_restart_because_of_a_closed_link():
     hosts = {"n2": DiallingHost("n2", {N3: ConnectionRefusedError()}), "n3": DiallingHost("n3")}
     state = state_with_links({})
     assert not may([Intent(Act.RESTART, "n1")], state).refusals
-    state = LinkProbe(Fleet(hosts)).correct_links(OURS, state)
+    state = LinkProbe(Fleet(hosts)).correct_links(OUR_CONTEXTS, state)
     assert "n2 has no link to n3" in may([Intent(Act.RESTART, "n1")], state).refusals[0]
 
 

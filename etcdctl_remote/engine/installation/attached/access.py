@@ -1,4 +1,4 @@
-"""Borrow a client certificate from a member's host, to connect to that member.
+"""Borrow a certificate from a member's host, to connect to that member or to its peers.
 
 The borrowed key stays in memory. The key of a CA is never read.
 """
@@ -9,7 +9,7 @@ import posixpath
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
-from ssl import SSLContext
+from ssl import PROTOCOL_TLS_CLIENT, SSLContext
 
 from ....desired.inventory.model import AttachSpec
 from ....errors import Failed
@@ -23,6 +23,7 @@ from ....pki.authority import Credential
 from ....pki.inspect import Leaf, is_ca
 from ....remote.host import Host
 from ....values.secret import Secret
+from ..discovery.found import FoundEtcd
 from ..discovery.locate import Located
 
 _CLIENT_FILE_STEMS = ("healthcheck-client", "server-client")
@@ -94,6 +95,28 @@ def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
     return chosen or Access(why_cannot_connect=_describe_lack(member, attach))
 
 
+def borrow_peer_context(host: Host, etcd: FoundEtcd) -> SSLContext | None:
+    """Return the context with which a member connects to its peers; None if a connection from its host would differ."""
+    flags = etcd.flags
+    if etcd.has_own_network:
+        return None
+    prefix = "peer-client" if "peer-client-cert-file" in flags else "peer"
+    path = flags.get(f"{prefix}-cert-file", "")
+    key_path = flags.get(f"{prefix}-key-file", "")
+    ca_path = flags.get("peer-trusted-ca-file", "")
+    if not (path and key_path and ca_path):
+        return SSLContext(PROTOCOL_TLS_CLIENT)  # it trusts nobody, so only a peer without TLS passes
+    files = _read_certificates(host, etcd.reader, [path, ca_path])
+    own = _read_credential(host, etcd.reader, key_path, files[path])
+    return tls.context_with_cas(files[ca_path].pem, own) if own and files[ca_path].pem else None
+
+
+def _read_credential(host: Host, reader: Reader, key_path: str, file: CertificateFile) -> Credential | None:
+    content = read_files(host, reader, "whole", [key_path], secret=True).get(key_path, b"")
+    key = read_key(Secret(content))
+    return file.with_key(key) if key and file.has_key(key) else None
+
+
 def _read_certificates(host: Host, reader: Reader, paths: Sequence[str]) -> dict[str, CertificateFile]:
     contents = read_files(host, reader, "certificates", paths)
     return {path: read_certificate_file(contents.get(path)) for path in paths}
@@ -131,10 +154,8 @@ def _with_keys(
 ) -> Iterator[Access]:
     """Yield the access with each candidate's certificate and key. A key is read only when it is needed."""
     for paths, file in candidates.items():
-        content = read_files(host, reader, "whole", [paths.key], secret=True).get(paths.key, b"")
-        key = read_key(Secret(content))
-        if key and file.has_key(key):
-            yield replace(access, client=file.with_key(key), client_files=paths)
+        if client := _read_credential(host, reader, paths.key, file):
+            yield replace(access, client=client, client_files=paths)
 
 
 def _first_accepted(host: Host, member: Located, accesses: Iterator[Access]) -> Access | None:

@@ -23,7 +23,7 @@ from ....values.secret import Login
 from ...session.observer import MetricsListener
 from ..discovery.listeners import metrics_endpoint_of
 from ..discovery.locate import Located
-from .access import Access, borrow
+from .access import Access, borrow, borrow_peer_context
 
 
 @dataclass(frozen=True)
@@ -53,6 +53,7 @@ class AttachedConnections(MemberConnections):
         super().__init__(self.context)
         self.members = dict(members)
         self._token = Token(root) if root else None
+        self._peer_contexts: dict[str, SSLContext | None] = {}
 
     @property
     def logs_in(self) -> bool:
@@ -61,6 +62,12 @@ class AttachedConnections(MemberConnections):
     def context(self, node: str, speaks: str) -> SSLContext | None:
         member = self.members[node]
         return member.access.context(speaks) if member.endpoint.scheme == "https" else None
+
+    def peer_context(self, host: Host) -> SSLContext | None:
+        """Return a member's context for its peers. Its files are read only once, because the gate has little time."""
+        if host.name not in self._peer_contexts:
+            self._peer_contexts[host.name] = borrow_peer_context(host, self.members[host.name].etcd)
+        return self._peer_contexts[host.name]
 
     def connect(
         self, host: Host, address: str, port: int, wait: float = WAIT, *, may_relay: bool = True

@@ -90,7 +90,10 @@ class AttachedObserver(Observer):
         hints = {name: _advise(problem, ClusterState(hosts)) for name, problem in problems.items()}
         not_ours = frozenset(name for name, problem in problems.items() if isinstance(problem, NotOurs))
         state = case_matched(self.cluster, ClusterState(hosts, unreachable, began, hints, not_ours))
-        return self._test_links(generation=None, state=without_split(state))
+        return self._test_links(self._peer_context, without_split(state))
+
+    def _peer_context(self, node: str) -> SSLContext | None:
+        return self.connections.peer_context(self.fleet.hosts[node])
 
     def _alone_without_v3_keys(self, hosts: Mapping[str, HostState]) -> dict[str, Problem]:
         """Find the members without v3 keys that first started alone, and so still are clusters of their own.

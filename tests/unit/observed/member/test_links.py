@@ -10,11 +10,17 @@ from dataclasses import dataclass, field, replace
 import pytest
 
 from etcdctl_remote.observed.certificates.tls import contexts
-from etcdctl_remote.observed.member.links import CONNECT_SECONDS, RETRY_SECONDS, LinkProbe, links_to_try
+from etcdctl_remote.observed.member.links import (
+    CONNECT_SECONDS,
+    RETRY_SECONDS,
+    LinkProbe,
+    links_to_try,
+    stored_contexts,
+)
 from etcdctl_remote.plan.quorum_gate import Act, Intent, may
 from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.observed.certificates.tls_servers import OURS, LoopbackHost, http_response, tls_server
-from tests.unit.observed.peer_links import N1, N2, N3, state_with_links
+from tests.unit.observed.peer_links import N1, N2, N3, OUR_CONTEXTS, state_with_links
 from tests.unit.plan.clusters import Voter
 
 
@@ -72,7 +78,9 @@ def test_link_counts_if_the_right_peer_accepts_a_new_connection():
         # In the second case, n3's address answers with n1's certificate.
         for ports_by_address, links in (({N2: port_of_n2}, {2}), ({N3: port_of_n1}, set())):
             host = MappingHost("n1", ports_by_address=ports_by_address)
-            state = LinkProbe(Fleet({"n1": host})).correct_links(OURS, state_with_links({"n1": frozenset()}))
+            state = LinkProbe(Fleet({"n1": host})).correct_links(
+                OUR_CONTEXTS, state_with_links({"n1": frozenset()})
+            )
             assert state.hosts["n1"].wire.links == links
             assert sorted(address for address, _ in host.dialled) == [N2, N3]
 
@@ -87,14 +95,17 @@ def test_failed_probe_is_repeated_only_after_a_pause(monkeypatch):
         monkeypatch.setattr(
             "etcdctl_remote.observed.member.links.clock", lambda elapsed=elapsed: 1000 + elapsed
         )
-        assert probe.correct_links(OURS, state) == state
+        assert probe.correct_links(OUR_CONTEXTS, state) == state
         assert len(host.dialled) == tries
 
 
 def test_no_probe_without_a_peer_certificate():
     host = MappingHost("n1")
     state = state_with_links({"n1": frozenset()})
-    assert LinkProbe(Fleet({"n1": host})).correct_links(replace(OURS, leaves={}), state) == state
+    assert (
+        LinkProbe(Fleet({"n1": host})).correct_links(stored_contexts(replace(OURS, leaves={})), state)
+        == state
+    )
     assert not host.dialled
 
 
@@ -111,4 +122,4 @@ def test_gate_accepts_a_link_proven_by_a_probe():
         hosts = {
             name: MappingHost(name, ports_by_address={N1: one, N2: two, N3: three}) for name in ("n1", "n3")
         }
-        assert not may(restart, LinkProbe(Fleet(hosts)).correct_links(OURS, state)).refusals
+        assert not may(restart, LinkProbe(Fleet(hosts)).correct_links(OUR_CONTEXTS, state)).refusals
