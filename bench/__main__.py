@@ -6,8 +6,9 @@ import argparse
 import json
 import sys
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 
 from etcdctl_remote.desired.inventory import reader
@@ -29,7 +30,20 @@ VERSION = releases.FOR_TESTS[0]
 PARTS = ("daily", "near", "far", "sizes", "kubernetes", "last-release")
 
 
-def arguments(argv: list[str] | None = None) -> argparse.Namespace:
+@dataclass(frozen=True)
+class Options:
+    """The flags. The type checker knows their names, which it would not in argparse's namespace."""
+
+    rounds: int
+    part: str | None
+    sizes: Sequence[str]
+    members: Sequence[int]
+    json: Path | None
+    padded: int
+    quiet: bool
+
+
+def arguments(argv: list[str] | None = None) -> Options:
     """Read the command line."""
     parser = argparse.ArgumentParser(prog="python -m bench", description=__doc__)
     parser.add_argument("--rounds", type=int, default=ROUNDS, help="how often everything is measured")
@@ -46,10 +60,10 @@ def arguments(argv: list[str] | None = None) -> argparse.Namespace:
     parser.add_argument("--json", type=Path, help="write all samples to this file")
     parser.add_argument("--padded", type=int, default=300, help="MiB of the big archive; 0: without it")
     parser.add_argument("--quiet", action="store_true", help="print only the table")
-    return parser.parse_args(argv)
+    return Options(**vars(parser.parse_args(argv)))
 
 
-def measure(options: argparse.Namespace) -> dict[str, table.Samples]:
+def measure(options: Options) -> dict[str, table.Samples]:
     """Measure each round on new nodes: on those that have been reset many times, etcd starts more and more slowly."""
 
     def say(line: str) -> None:
@@ -85,7 +99,7 @@ def measure(options: argparse.Namespace) -> dict[str, table.Samples]:
     return {"near": near.by_name, "far": far.by_name, "sizes": sizes.by_name}
 
 
-def _measure_round(bench: Bench, options: argparse.Namespace, number: int) -> None:
+def _measure_round(bench: Bench, options: Options, number: int) -> None:
     if options.part == "daily":
         bench.daily()
     if options.part in (None, "last-release"):
@@ -94,8 +108,8 @@ def _measure_round(bench: Bench, options: argparse.Namespace, number: int) -> No
         bench.round()
     if options.part in (None, "far"):
         bench.far_round()
-    if options.pad_cell and options.part in (None, "near") and number == options.rounds:
-        bench.big_archive(bench.watch.folder, options.pad_cell << 20)
+    if options.padded and options.part in (None, "near") and number == options.rounds:
+        bench.big_archive(bench.watch.folder, options.padded << 20)
 
 
 @contextmanager
