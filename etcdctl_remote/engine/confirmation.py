@@ -62,6 +62,14 @@ def confirm_and_execute(
         return Executed(cast(T, None))
 
 
+def check_dry_run(session: Session, plan: Plan, state: ClusterState) -> None:
+    """Test that restarted members could reconnect, for a dry run that ends before `confirm_and_execute`.
+
+    A closed gate is no refusal here, so that `plan` also shows the differences while a member is down.
+    """
+    refuse_unreachable_peers(session, state, plan, dry_run=True)
+
+
 def refuse_unfinishable(session: Session, plan: Plan, state: ClusterState) -> None:
     """Refuse a plan that is unsafe or would stop half-way, also one that the operator is to carry out by hand."""
     if refusal := unsafe_start(plan.steps, state):

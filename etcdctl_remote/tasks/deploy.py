@@ -91,8 +91,8 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
     """Show what a deploy would change.
 
     Shows every step, with file diffs, and changes nothing. Exits 0 if there is
-    nothing to do, 5 if there are changes, and 1 if a member runs but is
-    unhealthy.
+    nothing to do, 5 if there are changes, 1 if a member runs but is unhealthy,
+    and 4 if the members could not reconnect after a planned restart.
 
     Example: `etcdctl-remote plan`
     """

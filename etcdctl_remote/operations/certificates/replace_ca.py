@@ -111,9 +111,6 @@ def _pass_through_states(
     applications, route, plan = _plan_route(cluster, state, applications, requested, user_plan)
     if first.auth_secrets != stored.auth_secrets:
         plan = plan.with_notes([NEW_SECRETS])
-    if consent.dry_run:
-        consent.uphold_objection(plan)
-        return plan
 
     def enter_states(session: ConfirmedSession) -> Generation:
         if not (stored.rotation or cluster.pki.external):

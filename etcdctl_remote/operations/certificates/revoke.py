@@ -16,7 +16,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...engine.confirmation import confirm_and_execute
+from ...engine.confirmation import check_dry_run, confirm_and_execute
 from ...engine.rollout import apply, planner, switch_certificates
 from ...engine.rollout.checks.quorum_refusals import lost_quorum
 from ...engine.rollout.desired_state import DesiredState
@@ -76,6 +76,7 @@ def revoke(session: Session, consent: Consent, options: RevokeOptions) -> Plan:
         planned = replace(planned, notes=tuple(dict.fromkeys((*planned.notes, ENCRYPTED_KEY_NOTE))))
     coverage = [_coverage(session, options.name, targets)] if options.name else []
     if consent.dry_run:
+        check_dry_run(session, planned, state)
         return planned.with_notes(coverage)
 
     def install_lists(session: ConfirmedSession) -> Plan:

@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 from functools import partial
 
-from ...engine.confirmation import confirm_and_execute
+from ...engine.confirmation import check_dry_run, confirm_and_execute
 from ...engine.rollout import apply, planner
 from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.plan_notes import open_metrics, with_signing_notes
@@ -87,6 +87,7 @@ def _check_and_confirm(
     """Test the hosts and the network, ask the operator, and run `procedure`. Return the plan as it was shown."""
     refuse_diverging_start(session, state, plan)
     if consent.dry_run:
+        check_dry_run(session, plan, state)
         return plan
     if not plan:
         # The run that started the cluster may have been killed before it recorded the cluster's ID.

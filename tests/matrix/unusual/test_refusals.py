@@ -113,3 +113,20 @@ def test_reboot_refuses_a_member_that_restart_refuses(lab3):
             assert done.code == exit_codes.REFUSED, done
             assert "would not be able to reconnect" in " ".join(done.err.split()), done
     assert attached.processes(lab3) == before
+
+
+@pytest.mark.preinstalled
+def test_dry_runs_that_would_restart_members_test_their_connections(lab3, tmp_path):
+    drive.must(lab3, "deploy", "-y")
+    drive.must(lab3, "certs.issue", "--name", "app", "--out", str(tmp_path))
+    execute(lab3.node("n3"), "iptables -w -I OUTPUT -p tcp --syn --dport 2380 -j REJECT")
+    drive.must(lab3, "plan")  # it would restart nothing
+
+    runs = [
+        drive.run(lab3, "rotate-certs", "--ca", "-n"),
+        drive.run(lab3, "certs.revoke", "--name", "app", "-n"),
+    ]
+    drive.edit(lab3, settings="{heartbeat-interval: 200}")
+    runs += [drive.run(lab3, "plan"), drive.run(lab3, "deploy", "-n")]
+    assert [done.code for done in runs] == [exit_codes.REFUSED] * len(runs), runs
+    assert all("would not be able to reconnect" in " ".join(done.err.split()) for done in runs), runs
