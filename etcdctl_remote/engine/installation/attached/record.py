@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import asdict, dataclass, field, replace
+from functools import cache
 from hashlib import sha256
 from typing import Annotated, Literal, get_args
 
@@ -171,8 +172,13 @@ def _read_runs(cluster: ClusterSpec, host: Host) -> dict[str, RestoreRun]:
     paths = [path_of(cluster, kind, volume) for volume in volumes for kind in get_args(Kind)]
     for path, content in read_files(host, ROOT, "whole", paths).items():
         try:
-            runs[path] = TypeAdapter(RestoreRun).validate_json(content)
+            runs[path] = _adapter().validate_json(content)
         except ValidationError:
             hint = f"run `sudo mv {path} {path}.aside` there"
             raise Refused(f"{host.name}: {path} is damaged", hint) from None
     return runs
+
+
+@cache
+def _adapter() -> TypeAdapter[RestoreRun]:
+    return TypeAdapter(RestoreRun)
