@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from itertools import pairwise
+from itertools import dropwhile, pairwise
 
 from .calls import Call, TaskFacts
 
@@ -102,6 +102,8 @@ def _partial_dry_run(line: Line, surroundings: Surroundings) -> Doubt | None:
     real_calls = [call for call in line if call.changes]
     if dry_calls and real_calls:
         runnable = [call for call in line if "-n" in call.task.flags or not call.changes]
+        if runnable[0] is not line[0]:  # in first place, `overview` would take the next task for its file
+            runnable = list(dropwhile(lambda call: not call.task.writes, runnable))
         meant = [call.with_flag("-n") if call.changes else call for call in runnable]
         return Doubt((f"-n applies only to {_names(dry_calls)}, and not to {_names(real_calls)}",), meant)
     return None

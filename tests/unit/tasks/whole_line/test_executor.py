@@ -122,6 +122,7 @@ class PlainExecutor(Executor):
         ("restart -y help restore", "help --topic restore"),
         ("restart -y deploy -n", "restart -y -n deploy -n"),
         ("backup --no-drill deploy -n", "deploy -n"),
+        ("backup overview deploy -n", "deploy -n"),
         ("certs backup", "certs.backup"),
         ("certs -i test.yaml restore --from ca.age", "certs.restore -i test.yaml --from ca.age"),
         ("may --node n1 restart", "may --act restart --node n1"),
