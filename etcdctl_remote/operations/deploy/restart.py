@@ -20,6 +20,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...engine.confirmation import confirm_and_execute
 from ...engine.installation.choice import installation_of
 from ...engine.installation.interface import Installation
+from ...engine.rollout import pending_change
 from ...engine.rollout.checks.data_unchanged import data_unchanged
 from ...engine.rollout.restart_member import RESTART_DEADLINE, order, refuse_obstacles, restart_stages
 from ...engine.rollout.stability import observe_stable
@@ -30,6 +31,7 @@ from ...local.background import start_in_background
 from ...observed.diagnosis.data_loss import describe_missing
 from ...observed.diagnosis.split import describe_split
 from ...observed.diagnosis.start_obstacles import missing_files
+from ...observed.member.matching import member_of
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
 from ...plan.permit import permit
@@ -151,9 +153,12 @@ def refuse_unfit(
     cluster: ClusterSpec, state: ClusterState, nodes: Collection[str], *, may_be_stopped: Collection[str] = ()
 ) -> None:
     """Refuse members that would not start again. A member that is not running is refused too, unless it `may_be_stopped`."""
-    reasons = {}
+    unfinished = pending_change.advice(cluster, state)
+    reasons: dict[str, str] = {}
     for name in nodes:
-        if why := _why_unfit(cluster, state.hosts[name], may_be_stopped=name in may_be_stopped):
+        if name in unfinished and member_of(cluster, state, cluster.node(name)) is None:
+            reasons[name] = unfinished[name]
+        elif why := _why_unfit(cluster, state.hosts[name], may_be_stopped=name in may_be_stopped):
             reasons[name] = why
     if reasons:
         raise Refused(
