@@ -131,7 +131,7 @@ class Grpc:
             headers["token"] = token
         # The member may be silent until it has the whole request.
         upload_seconds = len(request) / MIN_BYTES_PER_SECOND
-        login_seconds = LOGIN_SECONDS if path == AUTHENTICATE else 0
+        login_seconds = LOGIN_SECONDS if path == AUTHENTICATE and "password" in body else 0
         self._tunnel.settimeout(upload_seconds + max(self._patience, login_seconds))
         try:
             stream_id = self._http.get_next_available_stream_id()

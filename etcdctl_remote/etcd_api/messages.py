@@ -117,7 +117,6 @@ METHODS: Mapping[str, Method] = {
         {"header": (1, {"raft_term": (4, int)}), "TTL": (3, int), "grantedTTL": (4, int)},
     ),
     "/v3/auth/authenticate": Method("Auth/Authenticate", _LOGIN, {"token": (2, str)}),
-    "/v3/auth/status": Method("Auth/AuthStatus", answer={"enabled": (2, bool)}),
     "/v3/auth/enable": Method("Auth/AuthEnable"),
     "/v3/auth/disable": Method("Auth/AuthDisable"),
     "/v3/auth/user/list": Method("Auth/UserList", answer={"users": (2, [str])}),

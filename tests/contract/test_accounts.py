@@ -6,7 +6,7 @@ from contextlib import closing
 
 import pytest
 
-from etcdctl_remote.etcd_api.gateway import Denied, Token, to_base64
+from etcdctl_remote.etcd_api.gateway import STATUS, Denied, Token, to_base64
 from etcdctl_remote.etcd_api.grpc import Grpc
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.certificates.tls import HTTP2
@@ -85,6 +85,28 @@ def test_accounts_are_created_narrowed_and_removed(programs, tmp_path, version):
         assert remaining.enabled is False
         assert list(remaining.users) == ["theirs"]
         assert set(remaining.roles) - {"root"} == set()
+
+
+@pytest.mark.parametrize("version", FOR_TESTS)
+def test_asking_whether_auth_is_on_adds_nothing_to_the_log(programs, tmp_path, version):
+    """During an upgrade, a member of 3.4 would crash on the entry that `auth status` adds."""
+    with running_member(programs(version), tmp_path, version, "--bcrypt-cost=4") as etcd:
+        session = etcd.session([])
+        caller = admin.Caller(session.certs.load().credentials["n1", Kind.CLIENT])
+
+        def ask():
+            """Return the answer, and by how many entries the log has grown."""
+            with closing(admin.connect(session, "n1", caller)) as member:
+                before = member.ask(STATUS, {})["raftIndex"]
+                is_on = accounts.auth_is_on(member)
+                return is_on, member.ask(STATUS, {})["raftIndex"] - before
+
+        for user in ("root", "etcdctl-n1"):
+            assert etcd.etcdctl("user", "add", f"{user}:secret")
+            assert etcd.etcdctl("user", "grant-role", user, "root")
+        assert ask() == (False, 0)
+        assert etcd.etcdctl("auth", "enable")
+        assert ask() == (True, 0)
 
 
 def test_token_from_before_a_restore_is_replaced(programs, tmp_path):

@@ -93,7 +93,7 @@ class EtcdConnection:
         if not (self.world.machines[self.node].ready and self.world.leader):
             raise ConnectionError("etcdserver: no leader")
         if path == AUTHENTICATE:
-            password = body["password"]
+            password = body.get("password", "")
             if isinstance(password, str):
                 password = Secret(password.encode())
             self._log_in(Login(body["name"], password))
@@ -122,8 +122,6 @@ class EtcdConnection:
     def _ask_auth(self, request: str, body):
         accounts = self.accounts
         match request:
-            case "status":
-                return {"enabled": accounts.enabled}
             case "user/list":
                 return {"users": sorted(accounts.users)}
             case "user/get":

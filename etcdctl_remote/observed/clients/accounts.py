@@ -88,16 +88,15 @@ def _permissions(etcd: MemberApi, role: str) -> frozenset[Permission]:
 
 
 def auth_is_on(etcd: MemberApi) -> bool:
-    """Ask whether etcd's auth is on; raises `gateway.ERRORS`."""
+    """Ask whether etcd's auth is on, by a login as an unknown user; raises `gateway.ERRORS`.
+
+    Never ask for `auth status`. That request goes through the log, and every member of 3.4 crashes on it at each start.
+    The member that we ask may be of 3.5 while others are not yet.
+    """
     try:
-        return etcd.ask("/v3/auth/status", {}).get("enabled") is True
-    except Disabled:
-        pass  # the gateway of etcd 3.4 does not know the path
-    except ConnectionError as error:
-        if "unknown method" not in str(error):
-            raise
-    try:  # etcd 3.4 shows whether auth is on only by its answer to a login
         etcd.ask(AUTHENTICATE, {"name": f"{MARK}-probe"})
+    except Disabled:
+        raise
     except Denied:
         return True
     except ConnectionError as error:

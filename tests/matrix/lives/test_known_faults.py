@@ -29,8 +29,10 @@ LIVES = {
     "undo-after-new-address": "deployed,3.4.23 restore readdress undo",
     "undo-with-lost-password": "percona,3.5.37,auth restore replace-ca lost-laptop undo",
     "half-lost-during-upgrade": "deployed,3.5.37 add-node open-upgrade-3.6 lost-half",
+    "check-during-upgrade": "deployed,3.4.23,clients open-upgrade-3.5:b:8",
     "learner-left-unsaid": "deployed,3.5.37 killed-addition:a:5",
     "disk-lost-during-replacement": "attached-kubespray,3.5.37 killed-replacement:b:6 lost-disk:a:4 finish restore",
+    "restart-during-replacement": "attached-percona,3.5.37 killed-replacement:a:4 restart",
     "after-a-failed-installation": "deployed,3.5.37,replaced restore undo",
     "salvage-after-a-restore": "attached-percona,3.5.37,alone restore damaged-databases",
 }
