@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 import shutil
 from collections.abc import Callable
@@ -226,11 +227,11 @@ class Life:
         return [text for code, text in relevant if code not in (*HARMLESS, *but)]
 
     def _is_about_revoked(self, code, text):
-        """Whether our own check `revoked` caused this advice. It connects from here with a former CA's certificates."""
+        """Whether our own check `revoked` caused this advice. It connects from here with withdrawn certificates."""
         return (
             code == "client-rejected"
             and bool(self.model.revoked)
-            and "certificate signed by unknown authority" in text
+            and re.search(r"certificate (signed by unknown authority|serial \w+ revoked)", text) is not None
             and not any(f" at {node.address} " in text for node in self.here.nodes)
         )
 
