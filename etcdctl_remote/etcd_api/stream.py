@@ -18,6 +18,8 @@ DEADLINE_FACTOR = 5
 """A whole handshake or response may take this many read timeouts, so that a slow trickle times out too."""
 PROBE_NAME = "etcdctl-remote"
 """The TLS server name that we send to an IP address. etcd logs it when it rejects us, so we can recognise those lines."""
+PROBE_USER = f"{PROBE_NAME}-probe"
+"""The unknown user as whom we log in, to see whether auth is on. etcd logs that too."""
 _CHAIN = "get_unverified_chain"  # the method that returns the other side's chain
 _DER = 2  # the value of `_ssl.ENCODING_DER`
 

@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
 from ...etcd_api.gateway import AUTHENTICATE, Denied, Disabled, MemberApi, from_base64
+from ...etcd_api.stream import PROBE_USER
 from ...values.secret import Login
 from ..member.auth import user_names
 
@@ -94,7 +95,7 @@ def auth_is_on(etcd: MemberApi) -> bool:
     The member that we ask may be of 3.5 while others are not yet.
     """
     try:
-        etcd.ask(AUTHENTICATE, {"name": f"{MARK}-probe"})
+        etcd.ask(AUTHENTICATE, {"name": PROBE_USER})
     except Disabled:
         raise
     except Denied:

@@ -83,10 +83,7 @@ class PortClient:
     def needs_login(self) -> bool | None:
         """Whether etcd's auth is on; None if the member does not tell."""
         with suppress(*ERRORS), closing(self._open()) as tunnel:
-            try:
-                return auth_is_on(self._grpc(tunnel))
-            except Denied:
-                return True
+            return auth_is_on(self._grpc(tunnel))
         return None
 
     def _answer(self, request: Callable[[Tunnel], object]) -> ApiAnswer:

@@ -142,6 +142,12 @@ def test_a_running_member_has_no_complaints_from_its_earlier_starts() -> None:
     assert [each.text for each in complaints(journal, now=0, runs=False)] == ["fatal: a wrong setting"]
 
 
+@pytest.mark.parametrize(("user", "count"), [("etcdctl-remote-probe", 0), ("app", 1)])
+def test_a_failed_login_is_a_complaint_unless_it_was_our_test(user, count):
+    line = {"level": "warn", "msg": "invalid authentication was requested", "user": user}
+    assert len(complaints([entry(json.dumps(line))], now=0, runs=True)) == count
+
+
 def test_a_start_that_systemd_declines_is_not_explained_by_the_one_before() -> None:
     skipped = "etcd.service was skipped because of an unmet condition check (ConditionPathExists=/gone)."
     failure = find_failure(
