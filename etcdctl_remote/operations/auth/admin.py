@@ -1,4 +1,8 @@
-"""Reach etcd with the role root, from this computer, to read and change its users."""
+"""Reach etcd with the role root, from this computer, to read and change its users.
+
+During an upgrade from 3.4, passwords must be set through a member that still runs 3.4. A newer one passes on only a
+password's hash, which 3.4 ignores: it would store an empty password, and keep it after its upgrade.
+"""
 
 from __future__ import annotations
 
@@ -9,6 +13,7 @@ from datetime import UTC, datetime
 from functools import partial
 from typing import cast
 
+from ...desired.inventory.model import ClusterSpec
 from ...engine.rollout.lost_certificates import require_certificates
 from ...engine.session.session import Session
 from ...errors import Failed, Refused, error_text
@@ -56,12 +61,19 @@ class Admin:
     node: str
     connect: Callable[[], MemberApi]
     accounts: Accounts
+    absent_old_members: tuple[str, ...] = ()
+    """Members that may still run 3.4, if no member of that version can take our requests."""
 
     def stages(self, title: str, changes: Iterable[Change]) -> tuple[Stage, ...]:
         """Return one stage that makes these changes, or no stage if there are no changes."""
         steps = tuple(
             ChangeAuth(self.node, change.title, change.requests, self.connect) for change in changes
         )
+        if self.absent_old_members and any("password" in body for step in steps for _, body in step.requests):
+            raise Refused(
+                f"{', '.join(self.absent_old_members)} may still run etcd 3.4, which would store an empty password",
+                "first bring back all members and finish the upgrade: `status` names the commands",
+            )
         return (Stage(title, steps),) if steps else ()
 
 
@@ -104,8 +116,22 @@ def connect(
 
 
 def answering_nodes(state: ClusterState) -> list[str]:
-    """Name the nodes whose member serves, or denies access because of etcd's auth."""
-    return list(dict.fromkeys((*state.serving, *state.denied)))
+    """Name the nodes whose member serves, or denies access because of etcd's auth. Those of 3.4 come first."""
+    nodes = dict.fromkeys((*state.serving, *state.denied))
+    return sorted(nodes, key=lambda node: not _runs_3_4(state, node))
+
+
+def _runs_3_4(state: ClusterState, node: str) -> bool:
+    return node in state.endpoints and state.endpoints[node].version.startswith("3.4.")
+
+
+def _absent_old_members(cluster: ClusterSpec, state: ClusterState, asked: str) -> tuple[str, ...]:
+    """Name the members that may run 3.4, if the `asked` one is newer. The inventory has 3.4 until the upgrade's end."""
+    is_newer = asked in state.endpoints and not _runs_3_4(state, asked)
+    if cluster.version.minor_version != "3.4" or not is_newer:
+        return ()
+    upgraded = {status.member_id for node, status in state.endpoints.items() if not _runs_3_4(state, node)}
+    return tuple(member.name for member in state.members if member.started and member.id not in upgraded)
 
 
 def find_root_access(
@@ -120,7 +146,8 @@ def find_root_access(
     errors = {}
     for node in answering_nodes(state):
         try:
-            return _try_callers(session, node, _callers(session, node, root), logins)
+            access = _try_callers(session, node, _callers(session, node, root), logins)
+            return replace(access, absent_old_members=_absent_old_members(session.cluster, state, node))
         except NoRootAccess:
             raise
         except ERRORS as error:

@@ -10,7 +10,7 @@ from typing import BinaryIO
 from ... import scripts
 from ...desired.layout import Layout
 from ...engine.session.session import Session
-from ...errors import UsageError, none_reached, set_host
+from ...errors import Refused, UsageError, none_reached, set_host
 from ...observed.member.etcdctl import argv
 from ...remote.host import Command
 
@@ -45,6 +45,11 @@ def run_etcdctl(
     Output is passed on as it arrives, without a time limit, because `watch` never ends. No shell
     parses the words.
     """
+    if session.cluster.version.minor_version == "3.4" and _means(words, "auth status"):
+        raise Refused(
+            "etcd 3.4 has no `auth status`, and crashes if a newer member passes it on; nothing was sent",
+            "`check` says whether clients need a login",
+        )
     host = session.fleet.hosts[choose(session, node)]
     program, *our_flags = argv(session.cluster, session.cluster.node(host.name))
     options = itertools.takewhile(lambda word: word != "--", words)  # after `--`, no word is a flag
@@ -83,7 +88,7 @@ def split(arguments: str) -> tuple[str, ...]:
         words = words[1:]
     if not words:
         raise UsageError("no etcdctl arguments were given", "for example: -c 'member list -w table'")
-    if command := _gated_command(words):
+    if command := next((gated for gated in GATED if _means(words, gated)), ""):
         raise UsageError(
             f"etcdctl's `{command}` would bypass the safety check and the lock; nothing was sent",
             f"use the task `{GATED[command]}` instead. In an emergency, run `sudo {Layout().bin}/etcdctl.sh {command} …` "
@@ -92,14 +97,11 @@ def split(arguments: str) -> tuple[str, ...]:
     return words
 
 
-def _gated_command(words: Iterable[str]) -> str:
-    """Return the `GATED` command that the words mean, if any. etcdctl also accepts prefixes: `mem rem`."""
-    typed = tuple(itertools.islice(_positional_words(words), 2))
-    for command in GATED:
-        verbs = command.split()
-        if len(verbs) <= len(typed) and all(map(str.startswith, verbs, typed)):  # each word begins its verb
-            return command
-    return ""
+def _means(words: Iterable[str], command: str) -> bool:
+    """Whether the words mean this command. etcdctl also accepts prefixes: `mem rem`."""
+    verbs = command.split()
+    typed = tuple(itertools.islice(_positional_words(words), len(verbs)))
+    return len(typed) == len(verbs) and all(map(str.startswith, verbs, typed))  # each word begins its verb
 
 
 def _positional_words(words: Iterable[str]) -> Iterator[str]:
