@@ -62,6 +62,11 @@ def member_change_is_noted(life):
     return bool(_texts(life, Layout.PENDING_CHANGE))
 
 
+def release_is_left(life):
+    """Whether an attached host still has the etcd that a killed run uploaded. It stays until the next run ends."""
+    return any(execute(node, 'ls -d "$1" 2>/dev/null || :', Layout.RESTORE_RELEASES) for node in life.members)
+
+
 def _texts(life, path):
     """Read a file on each host that has it."""
     return [text for node in life.members if (text := execute(node, 'cat "$1" || :', path))]

@@ -74,7 +74,7 @@ for _old, _new, _version in (("3.4", "3.5", "3.5.37"), ("3.5", "3.6", "3.6.18"),
 
 
 def _kill_restore(life, number, line, keys):
-    _open(life, changes.RESTORE, line)
+    _open(life, changes.RESTORE, line, is_due=partial(changes.release_is_left, life))
     kill_point = number * len(life.members) * 2 // 3  # more members mean more steps
     if _kill(life, kill_point, line):
         life.model.swapped_in = dict(keys)
@@ -96,7 +96,11 @@ def killed_undo(life, number):
 @step("replace-node", needs="!alone !open", gives="open")
 def killed_replacement(life, number):
     line = f"replace-node --name {life.member(number).name} {life.confirm}"
-    _open(life, changes.MEMBER_CHANGE, line, is_due=partial(changes.member_change_is_noted, life))
+
+    def is_due():
+        return changes.member_change_is_noted(life) or changes.release_is_left(life)
+
+    _open(life, changes.MEMBER_CHANGE, line, is_due)
     _kill(life, number, line)
 
 
