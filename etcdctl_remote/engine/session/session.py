@@ -111,6 +111,12 @@ class Session:
         if not self.fleet.hosts:
             raise none_reached(self.unreachable)
 
+    def with_usable_store(self) -> Self:
+        """Return a session that reads an outdated store after all, if its CAs and its secrets for auth are current."""
+        if not self.access.still_connects:
+            return self
+        return replace(self, access=replace(self.access, ignores_store=False))
+
     def without(self, left_out: Mapping[str, Problem]) -> Self:
         """Return the session without these hosts; they count as unreachable, for these reasons."""
         hosts = {name: host for name, host in self.fleet.hosts.items() if name not in left_out}

@@ -82,8 +82,7 @@ def connect_as_node(session: Session, node: str, limit: int) -> MemberApi:
     host = session.contact.last_seen.get(node)
     if host and host.installed and host.installed.connect:  # an attached member brings its connector
         return host.installed.connect(session.fleet.hosts[node], REQUEST_SECONDS)
-    if session.access.still_connects:  # the store is outdated, but the members accept its certificates
-        session = replace(session, access=replace(session.access, ignores_store=False))
+    session = session.with_usable_store()
     return connect(session, node, _node_caller(require_certificates(session), node), limit=limit)
 
 

@@ -30,9 +30,10 @@ def not_ours(session: Session, state: ClusterState) -> list[Coded]:
 
 
 def with_own_advice(
-    session: Session, generation: Generation | None, state: ClusterState, findings: list[StatusFinding]
+    session: Session, state: ClusterState, findings: list[StatusFinding]
 ) -> list[StatusFinding]:
     """Add what concerns our installation, our store and our unfinished tasks."""
+    generation = session.with_usable_store().certs.readable()
     ca_reminders = with_code("ca-replacement-unfinished", _rotation_reminders(generation))
     urgent = tuple(_first_advice(session, state))
     if any(line.code == "destroyed" for line in urgent):  # that line also says what `deploy` would do

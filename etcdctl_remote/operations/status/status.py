@@ -201,7 +201,7 @@ def _about_members(
     causes = tuple(cause for cause in causes if changing.keys().isdisjoint(cause.nodes))
     findings = [*causes, *facts.network.findings, *seen_findings(Layer.CONNECTION, member_changes), *findings]
     if has_store(cluster):
-        findings = with_own_advice(session, facts.generation, state, findings)
+        findings = with_own_advice(session, state, findings)
     if member_changes:
         findings = [finding for finding in findings if finding.advice.code not in MENDED_BY_MEMBER_CHANGE]
     if facts.auth.lacks_certificates:

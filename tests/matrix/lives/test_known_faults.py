@@ -30,6 +30,7 @@ LIVES = {
     "undo-with-lost-password": "percona,3.5.37,auth restore replace-ca lost-laptop undo",
     "half-lost-during-upgrade": "deployed,3.5.37 add-node open-upgrade-3.6 lost-half",
     "check-during-upgrade": "deployed,3.4.23,clients open-upgrade-3.5:b:8",
+    "ca-replacement-left-unsaid": "deployed,3.6.18 paused-ca-replacement:a:6 revoke:b:6 finish:a:6",
     "learner-left-unsaid": "deployed,3.5.37 killed-addition:a:5",
     "disk-lost-during-replacement": "attached-kubespray,3.5.37 killed-replacement:b:6 lost-disk:a:4 finish restore",
     "restart-during-replacement": "attached-percona,3.5.37 killed-replacement:a:4 restart",
