@@ -129,7 +129,7 @@ def _membership(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[St
             continue
         if row.role == "unstarted" and not is_managed(cluster):
             host = state.hosts.get(name)
-            if host and fails_to_start(host) and not _has_former_identity(row, host):
+            if host and fails_to_start(host) and not _must_join_again(cluster, row, host):
                 continue  # its own error is the finding
             fix = say(Remedy.REPLACE, name) if row.node else f"`remove-node --name {name}`"
             message = f"{name} was added but never started. If its join has failed, run {fix}"
@@ -149,6 +149,12 @@ def _membership(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[St
             if name in state.hosts and state.hosts[name].data is Data.MEMBER:
                 fix += ". Keep the data that this moves aside: an ejected member may have writes that the cluster lacks"
             yield row, Coded("not-a-member", f"{name} is in the inventory but not in the member list: {fix}")
+
+
+def _must_join_again(cluster: ClusterSpec, row: StatusRow, host: HostState) -> bool:
+    """Whether `start` cannot help an unstarted member, whatever its last exit was: it has another's data, or none."""
+    is_stopped_empty = row.role == "unstarted" and host.data.blank and host.unit.stopped_cleanly
+    return _has_former_identity(row, host) or (is_stopped_empty and not is_managed(cluster))
 
 
 def _has_former_identity(row: StatusRow, host: HostState) -> bool:
@@ -225,7 +231,9 @@ def _why_down(cluster: ClusterSpec, state: ClusterState, row: StatusRow, host: H
         return None
     if description := describe_other_data(state, host):
         return Coded("wrong-data", f"{name} {description}")
-    if _has_former_identity(row, host) and not obstacles(host):  # `_membership` has the cause of its exits
+    if _must_join_again(cluster, row, host) and not obstacles(
+        host
+    ):  # `_membership` has the cause of its exits
         return None
     if allows(cluster, "readdress") and (lost := describe_lost_address(cluster.node(name), host)):
         return lost

@@ -46,7 +46,7 @@ def excerpt(journal: Sequence[str], host: HostState) -> Excerpt:
     decisive = []  # etcd's lines from which the diagnosis has recognised the failure
     if host.failure and (has_failed or not host.failure.ended):  # a past exit counts only if starts fail
         decisive = [text for text in host.failure.lines if text not in of_systemd]
-    stopped_cleanly = host.unit.result == "success" and host.unit.stopped and not has_failed
+    stopped_cleanly = host.unit.stopped_cleanly and not has_failed
     return Excerpt(
         systemd=tuple(map(format_line, systemd_lines(lines)[: SHOWN + 1])),
         etcd=() if stopped_cleanly else tuple(_words_of_etcd(lines, decisive, host)),

@@ -84,6 +84,11 @@ class UnitState:
         return self.idle and not self.running
 
     @property
+    def stopped_cleanly(self) -> bool:
+        """Whether systemd holds no failure against it: someone has stopped it, whatever its log ends with."""
+        return self.stopped and self.result == "success"
+
+    @property
     def retrying(self) -> bool:
         """Whether etcd has crashed, and systemd is about to start it again."""
         return not self.running and self.active == "activating"

@@ -250,3 +250,16 @@ def test_a_cluster_that_may_be_new_is_told_what_keeps_it_from_starting(healthy, 
     assert "not lost" not in " ".join(never_ran)
     # A cluster with a known ID has run, so its data is lost.
     assert "`restore --from latest`" in status(replace(cluster, cluster_id=7), state, cert_days={}).advice[0]
+
+
+@pytest.mark.parametrize(("result", "code"), [("success", "never-started"), ("signal", "unhealthy")])
+def test_an_unstarted_member_is_judged_by_its_last_exit_only_if_nobody_has_stopped_it(healthy, result, code):
+    """A restore may have killed its former etcd. If its disk is lost afterwards, `start` would leave it out."""
+    cluster, state = healthy
+    state = with_faults(state, "unit", "none", "none", "emptied")
+    *others, last = state.members
+    state = with_members(state, (*others, *MEMBER_LIST_CHANGES["unstarted"](last)))
+    killed = as_crashed(state.hosts["n3"], "Main process exited, code=killed, status=9/KILL")
+    killed = replace(killed, unit=replace(killed.unit, result=result))
+    state = replace(state, hosts={**state.hosts, "n3": killed})
+    assert [line.code for line in status(cluster, state, cert_days={}).advice] == [code]
