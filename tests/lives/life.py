@@ -222,6 +222,8 @@ class Life:
         self.status = status
         advice = zip(status["advice_codes"], status["advice"], strict=True)
         relevant = [(code, text) for code, text in advice if not self._is_about_revoked(code, text)]
+        if "store-outdated" in status["advice_codes"]:  # which says how to catch up
+            relevant = [(code, text) for code, text in relevant if code != "not-checked"]
         serious_codes = {code for code, _ in relevant} - HARMLESS
         assert serious_codes or status["state"] == "healthy", status
         return [text for code, text in relevant if code not in (*HARMLESS, *but)]
