@@ -231,9 +231,7 @@ def _why_down(cluster: ClusterSpec, state: ClusterState, row: StatusRow, host: H
         return None
     if description := describe_other_data(state, host):
         return Coded("wrong-data", f"{name} {description}")
-    if _must_join_again(cluster, row, host) and not obstacles(
-        host
-    ):  # `_membership` has the cause of its exits
+    if _must_join_again(cluster, row, host) and not obstacles(host):  # `_membership` reports it
         return None
     if allows(cluster, "readdress") and (lost := describe_lost_address(cluster.node(name), host)):
         return lost
