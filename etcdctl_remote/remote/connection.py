@@ -19,7 +19,7 @@ from .exchange import Channel
 from .spare_shells import SpareShells
 from .ssh_config import Server
 from .sudo import waiting_line
-from .transport import SharedTransport
+from .transport import CloseSafeTransport, SharedTransport
 from .wire import CountingSocket, Timeouts
 
 if TYPE_CHECKING:
@@ -49,7 +49,7 @@ class Link:
     host: str
     server: Server
     patience: Timeouts
-    transport: paramiko.Transport
+    transport: CloseSafeTransport
     counting_socket: CountingSocket
     client: object = None
     """A reference that must stay alive: paramiko closes a transport whose client is gone."""
@@ -271,13 +271,10 @@ class Link:
             )
         port = int(answer.get_int())
         self.forwards[port] = handler
-        self.transport._tcp_handler = self._accept_forwarded  # type: ignore[attr-defined]
+        self.transport.accept_forwarded(self._accept_forwarded)
         return port
 
-    def _accept_forwarded(
-        self, channel: paramiko.Channel, origin: tuple[str, int], server: tuple[str, int]
-    ) -> None:
-        _, port = server
+    def _accept_forwarded(self, channel: paramiko.Channel, port: int) -> None:
         handler = self.forwards.get(port)
         if handler is None:
             channel.close()

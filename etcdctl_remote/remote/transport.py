@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import struct
 import threading
-from collections.abc import Sequence
+import weakref
+from collections.abc import Callable, Sequence
 from typing import Any, ClassVar
 
 import paramiko
+from paramiko.common import MSG_CHANNEL_CLOSE
 from paramiko.kex_curve25519 import KexCurve25519
 from paramiko.packet import Packetizer
 
@@ -26,8 +28,6 @@ MAX_PACKET_BYTES = 1 << 20
 """Bytes of one packet at most: OpenSSH takes and sends 256 KiB."""
 MAX_GREETING_BYTES = 64 << 10
 """Bytes before the first packet at most: a server may say a few lines there (RFC 4253, 4.2)."""
-CHANNEL_MESSAGES = frozenset({93, 94, 95, 96, 98, 99, 100})
-"""Messages that need an open channel (RFC 4254, 9): window, data, extended data, end, request, success, failure."""
 
 NEGOTIATED_SETTINGS = {
     "KexAlgorithms": ("kex_algo_list", "preferred_kex"),
@@ -48,6 +48,40 @@ class NoCommonAlgorithm(paramiko.SSHException):
         self.ours = ours
 
 
+class ChannelMessage(paramiko.Message):
+    """A message that knows its channel. The number in it is not enough: the server reuses that of a closed channel."""
+
+    def __init__(self, data: paramiko.Message, channel: weakref.ref[paramiko.Channel]) -> None:
+        super().__init__(data.asbytes())
+        self._channel = channel
+
+    def is_late(self) -> bool:
+        """Whether its channel is closed. Then only the close itself may be sent."""
+        channel = self._channel()
+        is_closed = channel is None or channel.closed
+        return is_closed and self.asbytes()[0] != MSG_CHANNEL_CLOSE
+
+
+class ChannelSender:
+    """Stands between one channel and its transport, and turns the channel's messages into `ChannelMessage`s."""
+
+    def __init__(self, channel: paramiko.Channel) -> None:
+        self._transport: Any = channel.transport
+        self._channel = weakref.ref(channel)  # paramiko closes a channel when its last reference goes
+
+    @classmethod
+    def install(cls, channel: paramiko.Channel) -> paramiko.Channel:
+        """Give the channel its sender, and return the channel."""
+        channel.transport = cls(channel)  # type: ignore[assignment]
+        return channel
+
+    def _send_user_message(self, data: paramiko.Message) -> None:
+        self._transport._send_user_message(ChannelMessage(data, self._channel))
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._transport, name)
+
+
 class CloseSafeTransport(paramiko.Transport):
     """A transport that sends nothing more to a channel once it has closed it.
 
@@ -64,6 +98,18 @@ class CloseSafeTransport(paramiko.Transport):
         super().__init__(sock, **options)
         self._postponed: list[paramiko.Message] = []
         self._refusal = ""
+
+    def open_channel(self, *arguments: Any, **options: Any) -> paramiko.Channel:
+        return ChannelSender.install(super().open_channel(*arguments, **options))
+
+    def accept_forwarded(self, handler: Callable[[paramiko.Channel, int], None]) -> None:
+        """Give `handler` each connection that the host forwards to us, and the port on which it came in."""
+
+        def accept(channel: paramiko.Channel, origin: tuple[str, int], server: tuple[str, int]) -> None:
+            _, port = server
+            handler(ChannelSender.install(channel), port)
+
+        self._tcp_handler = accept
 
     def _parse_channel_open_failure(self, m: paramiko.Message) -> None:
         """Keep the server's reason for refusing a channel: paramiko only logs it."""
@@ -105,17 +151,10 @@ class CloseSafeTransport(paramiko.Transport):
         super()._parse_kex_init(m)  # type: ignore[misc]
 
     def _send_message(self, data: paramiko.Message) -> None:
-        """Send one message. It is dropped if its channel is closed. paramiko's lock keeps a close from coming between."""
-        payload = data.asbytes()
-        kind = payload[0]
-        recipient = int.from_bytes(payload[1:5], "big")
-        if kind not in CHANNEL_MESSAGES or self._is_channel_open(recipient):
-            super()._send_message(data)  # type: ignore[misc]
-
-    def _is_channel_open(self, recipient: int) -> bool:
-        """Whether the channel that the server numbers `recipient` is still open on our side."""
-        channels = self._channels.values()  # type: ignore[attr-defined]
-        return any(channel.remote_chanid == recipient and not channel.closed for channel in channels)
+        """Send one message, unless it is late. paramiko's lock keeps a close from coming between the check and the send."""
+        if isinstance(data, ChannelMessage) and data.is_late():
+            return
+        super()._send_message(data)  # type: ignore[misc]
 
 
 class BoundedPacketizer(Packetizer):

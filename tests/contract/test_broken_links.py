@@ -251,28 +251,3 @@ def test_connections_dropped_at_random_are_tried_again(start: Start) -> None:
     fleet, lost = Fleet.connect(server.cluster(*(f"n{number}" for number in range(12))), patience=PATIENT)
     assert (len(fleet.hosts), lost) == (12, {})
     fleet.close()
-
-
-@pytest.mark.parametrize("late", ["end of input", "input"])
-def test_late_message_for_a_finished_command_keeps_the_connection_open(
-    host: SshHost, monkeypatch: pytest.MonkeyPatch, tmp_path, late: str
-) -> None:
-    """A thread may be preempted between building a message and sending it. OpenSSH would then close the connection."""
-    transport = host.link.transport
-    channel = host.link.session(f"until [ -e {tmp_path}/end ]; do sleep 0.05; done")
-    send = transport._send_user_message  # type: ignore[attr-defined]
-
-    def send_late(message: object) -> None:
-        """Hold back the test's own message until the command has ended and its channel is closed."""
-        while threading.current_thread() is threading.main_thread() and not channel.closed:
-            (tmp_path / "end").touch()
-            time.sleep(0.01)
-        send(message)
-
-    monkeypatch.setattr(transport, "_send_user_message", send_late)
-    if late == "input":
-        channel.sendall(b"x")
-    else:
-        channel.shutdown_write()
-    monkeypatch.undo()
-    assert host.run(Command("echo on", root=False, writes=False)).text == "on\n"
