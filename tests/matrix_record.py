@@ -79,6 +79,7 @@ def pytest_configure(config):
     config.pluginmanager.register(Scheduler(config))
     if not hasattr(config, "workerinput"):
         config.pluginmanager.register(Recorder(config))
+        config.pluginmanager.register(EarlyFailures(config))
 
 
 def _git(config, *words):
@@ -185,3 +186,17 @@ class Recorder:
             terminalreporter.line(
                 f"{RECORD} is not updated: the checkout has changes, or tests were left out"
             )
+
+
+class EarlyFailures:
+    """Shows why a test has failed at once. pytest would show it only at the end of the run, which may be hours away."""
+
+    def __init__(self, config):
+        self.config = config
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_runtest_logreport(self, report):
+        if report.failed:
+            terminal = self.config.pluginmanager.get_plugin("terminalreporter")
+            terminal.write_sep("_", report.nodeid)
+            terminal.write_line(report.longreprtext)

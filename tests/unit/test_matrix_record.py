@@ -101,3 +101,11 @@ def test_a_piece_with_a_skip_for_a_missing_program_has_not_passed(checkout):
     git = "git -c user.name=t -c user.email=t@example.org commit -qam skips"
     subprocess.run(git.split(), cwd=checkout, check=True)
     assert run_matrix(checkout, 60 * 60) == {"a": SKIPPED, "b": FAILED, "c": "passed"}
+
+
+@pytest.mark.slow
+def test_a_failure_is_explained_before_the_next_test_begins(checkout):
+    command = [sys.executable, "-m", "pytest", "-p", "matrix_record", "--group=nodes", "--verbose"]
+    environment = {**os.environ, "PYTHONPATH": str(ROOT / "tests")}
+    done = subprocess.run(command, cwd=checkout, env=environment, capture_output=True, text=True, check=False)
+    assert done.stdout.index("assert False") < done.stdout.index("test_c.py::test_one")
