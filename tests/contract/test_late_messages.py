@@ -75,6 +75,7 @@ def test_late_message_keeps_the_connection_open_while_another_channel_opens(host
 def test_late_message_does_not_reach_the_next_channel_with_its_number(host, message_held_back):
     with message_held_back():
         successor = open_channel_zero(host.link, "cat")
+    successor.settimeout(PATIENCE)
     successor.sendall(b"its own")
     successor.shutdown_write()
     assert successor.makefile().read() == b"its own"

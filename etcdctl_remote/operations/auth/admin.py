@@ -14,6 +14,7 @@ from functools import partial
 from typing import cast
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine.rollout.checks.release import release_of
 from ...engine.rollout.lost_certificates import require_certificates
 from ...engine.session.session import Session
 from ...errors import Failed, Refused, error_text
@@ -25,7 +26,7 @@ from ...observed.clients import accounts
 from ...observed.clients.accounts import Accounts
 from ...observed.connectivity.attempt import open_tunnel
 from ...observed.member import auth
-from ...observed.state import ClusterState
+from ...observed.state import ClusterState, HostState
 from ...pki.authority import Credential
 from ...pki.clients.issued import issued_under, read_register
 from ...pki.csr import new_credential
@@ -114,23 +115,22 @@ def connect(
         return Grpc(tunnel, context, address, wait=REQUEST_SECONDS, token=token, limit=limit)
 
 
-def answering_nodes(state: ClusterState) -> list[str]:
+def answering_nodes(cluster: ClusterSpec, state: ClusterState) -> list[str]:
     """Name the nodes whose member serves, or denies access because of etcd's auth. Those of 3.4 come first."""
     nodes = dict.fromkeys((*state.serving, *state.denied))
-    return sorted(nodes, key=lambda node: not _runs_3_4(state, node))
+    return sorted(nodes, key=lambda node: not _runs_3_4(cluster, state.hosts[node]))
 
 
-def _runs_3_4(state: ClusterState, node: str) -> bool:
-    return node in state.endpoints and state.endpoints[node].version.startswith("3.4.")
-
-
-def _absent_old_members(cluster: ClusterSpec, state: ClusterState, asked: str) -> tuple[str, ...]:
-    """Name the members that may run 3.4, if the `asked` one is newer. The inventory has 3.4 until the upgrade's end."""
-    is_newer = asked in state.endpoints and not _runs_3_4(state, asked)
-    if cluster.version.minor_version != "3.4" or not is_newer:
+def absent_old_members(cluster: ClusterSpec, state: ClusterState, asked: str) -> tuple[str, ...]:
+    """Name the members that may run 3.4, if the `asked` one does not. The inventory has 3.4 until the upgrade's end."""
+    if cluster.version.minor_version != "3.4" or _runs_3_4(cluster, state.hosts[asked]):
         return ()
-    upgraded = {status.member_id for node, status in state.endpoints.items() if not _runs_3_4(state, node)}
-    return tuple(member.name for member in state.members if member.started and member.id not in upgraded)
+    upgraded = [node for node in answering_nodes(cluster, state) if not _runs_3_4(cluster, state.hosts[node])]
+    return tuple(node.name for node in cluster.nodes if node.name not in upgraded)
+
+
+def _runs_3_4(cluster: ClusterSpec, host: HostState) -> bool:
+    return release_of(cluster.paths.etcd, host).startswith("3.4.")
 
 
 def find_root_access(
@@ -143,10 +143,10 @@ def find_root_access(
     if session.certs.load() is None:
         return None
     errors = {}
-    for node in answering_nodes(state):
+    for node in answering_nodes(session.cluster, state):
         try:
             access = _try_callers(session, node, _callers(session, node, root), logins)
-            return replace(access, absent_old_members=_absent_old_members(session.cluster, state, node))
+            return replace(access, absent_old_members=absent_old_members(session.cluster, state, node))
         except NoRootAccess:
             raise
         except ERRORS as error:

@@ -18,6 +18,7 @@ from ...engine.rollout.pending_change import writes_note
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
+from ...errors import Refused
 from ...observed.member import auth
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
@@ -72,7 +73,7 @@ def create_before_task(session: Session, consent: Consent) -> None:
     state = observe_stable(session, within=SHORT_SETTLE)
     try:
         plan = plan_missing(session, state, generation, members(generation, session.cluster))
-    except admin.NoRootAccess as problem:
+    except Refused as problem:
         session.ui.tell(f"warning: {problem.message}: {problem.hint}")
         return
     if plan and not confirm_and_execute(session, consent, plan, state):  # false in a dry run
@@ -84,7 +85,7 @@ def create_after_rebuild(session: ConfirmedSession, state: ClusterState) -> Clus
     generation = session.certs.load()
     try:
         plan = generation and plan_missing(session, state, generation, members(generation, session.cluster))
-    except admin.NoRootAccess:
+    except Refused:
         return state
     if not plan:
         return state
