@@ -360,8 +360,8 @@ KNOWN_CAUSES: tuple[Cause, ...] = (
     ),
     # -- last, because the lines before a timeout say what etcd has waited for -------------------------
     _cause(
-        r"start operation timed out",
-        "systemd stopped etcd before it was ready",
+        r"start(?:-pre)? operation timed out",
+        "systemd gave up the start before etcd was ready",
         "if etcd only needs longer, remove TimeoutStartSec from `service` in the inventory, or from the drop-in that "
         "sets it; the default is infinity",
     ),

@@ -420,7 +420,8 @@ SYSTEMD: list[tuple[str, Sequence[str], str, str]] = [
     ),
     ("killed", ["etcd.service: Main process exited, code=killed, status=9/KILL"], "SIGKILL", "dmesg"),
     ("oom", ["etcd.service: Failed with result 'oom-kill'."], "out of memory", "more memory"),
-    ("late", ["etcd.service: start operation timed out. Terminating."], "it was ready", "TimeoutStart"),
+    ("late", ["etcd.service: start operation timed out. Terminating."], "gave up", "TimeoutStart"),
+    ("late check", ["etcd.service: start-pre operation timed out. Terminating."], "gave up", "TimeoutStart"),
     (
         "filter",
         ["etcd.service: Main process exited, code=killed, status=31/SYS"],
