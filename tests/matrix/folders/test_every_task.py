@@ -73,7 +73,8 @@ def test_each_task_refuses_or_installs_nothing(lab3, tmp_path):
     run_all(lab3, old, refused=UPKEEP, working=WORKING)
 
     status = drive.document(old, "status")
-    assert (status["state"], status["advice_codes"]) == ("healthy", ["store-outdated"])
+    assert (status["state"], status["advice_codes"]) == ("healthy", ["store-outdated", "not-checked"])
+    assert "could not check whether etcd's auth is on" in status["advice"][1]
     assert status["last_change"]["task"] == "start"  # the last task of WORKING that changes the hosts
 
 
