@@ -62,9 +62,11 @@ def kill_after(lab: Lab, release: Installed, step: str, *words: str) -> None:
 
 
 def advice_codes(lab: Lab) -> list[str]:
-    """Return the codes of what `status` advises."""
-    codes: list[str] = drive.document(lab, "status")["advice_codes"]
-    return codes
+    """Return the codes of what `status` advises, without rejected clients.
+
+    Released versions do not mark their probes, so for half a minute `status` reports these like any other client's.
+    """
+    return [code for code in drive.document(lab, "status")["advice_codes"] if code != "client-rejected"]
 
 
 def listed_backups(lab: Lab) -> dict[str, Any]:
