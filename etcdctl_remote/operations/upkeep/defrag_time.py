@@ -17,8 +17,8 @@ MIN_BYTES_PER_SECOND = 40e6
 """The speed that is assumed until a defragmentation of this cluster has been measured.
 
 With 3.4.23, 3.5.33, 3.6.14 and 3.7.1, databases of 50 to 350 MB and two busy cores, we measured 44 to 168 MB/s, the least
-with values of 200 bytes. Others saw 17 to 21 s for 2.1 GB (gardener/etcd-backup-restore#1061), and 2 to 2.6 s for 950 MB
-(#1052).
+with values of 200 bytes. An overloaded machine reached only 28 MB/s. Others saw 17 to 21 s for 2.1 GB
+(gardener/etcd-backup-restore#1061), and 2 to 2.6 s for 950 MB (#1052).
 """
 MARGIN = 1.5
 """The factor on the last measurement, because the load may differ now."""
@@ -54,7 +54,7 @@ def estimate(node: str, used: int, measurements: Sequence[Measurement]) -> Estim
     """Use this node's last measurement, or else the slowest of the others' last ones, or else `MIN_BYTES_PER_SECOND`."""
     last_by_node = {sample.node: sample for sample in measurements if sample.copied >= MIN_SAMPLE_BYTES}
     if not last_by_node:
-        basis = f"{MIN_BYTES_PER_SECOND / 1e6:.0f} MB a second, a little below the slowest speed seen"
+        basis = f"an assumed {MIN_BYTES_PER_SECOND / 1e6:.0f} MB a second, which a busy host may not reach"
         return Estimate(FIXED_SECONDS + used / MIN_BYTES_PER_SECOND, basis)
     measurement = last_by_node.get(node) or min(last_by_node.values(), key=lambda other: other.speed)
     took = f"{seconds(measurement.seconds)} for {size(measurement.copied)}"

@@ -187,6 +187,7 @@ until etcdctl.sh endpoint health >/dev/null 2>&1; do sleep 0.2; done
 """Kills etcd during a defragmentation, waits until systemd has restarted it, and prints the number of leftover copies."""
 
 
+@pytest.mark.alone  # the first estimate assumes a host that is not busy
 @pytest.mark.parametrize("version", BUILT_WITH_GO)
 def test_defrag_downtime_of_a_big_database_stays_within_the_estimate(
     lab_factory: LabFactory,

@@ -123,7 +123,7 @@ def test_estimate_above_the_budget_is_refused_before_any_change(make_deployment:
     with pytest.raises(Refused, match="longer than the allowed 10 s") as caught:
         run_defrag(deployment)
     assert caught.value.hosts == {"n2": "900 MiB to copy: up to 25 s"}
-    assert "a little below the slowest speed seen" in caught.value.hint
+    assert "an assumed 40 MB a second" in caught.value.hint
     assert "`defrag --budget 25`" in caught.value.hint
     assert file_sizes(world) == {"n1": 400, "n2": 2000, "n3": 1}
 
