@@ -156,7 +156,12 @@ def member_flags(name, peers):
 
 
 def await_etcd(lab):
-    until(lambda: "is healthy" in etcdctl(lab, "endpoint health 2>&1; :"), "etcd", pause=0.5)
+    """Wait until every member is healthy. One of them alone is healthy as soon as a majority runs."""
+
+    def is_healthy(node):
+        return "is healthy" in execute(node, f"{ETCDCTL} endpoint health 2>&1; :")
+
+    until(lambda: all(map(is_healthy, lab.nodes)), "etcd", pause=0.5)
 
 
 def etcdctl(lab, line):
