@@ -52,9 +52,11 @@ def confirm_and_execute(
         return None
     if plan or plan.dangers:  # a plan without steps is false
         consent.obtain(plan)
+    absent = {node.name for node in session.cluster.nodes} - state.endpoints.keys()
+    measurement = with_canary(session, plan, on=canary and state.has_quorum, absent=absent)
     with ExitStack() as stack:
         # Each change calls `begin`, and `cache` lets only the first call start the canary: not while a passphrase is typed.
-        begin = cache(lambda: stack.enter_context(with_canary(session, plan, on=canary and state.has_quorum)))
+        begin = cache(lambda: stack.enter_context(measurement))
         confirmed = session.with_confirmed_plan(ConfirmedPlan(plan), begin)
         if procedure:
             return Executed(procedure(confirmed))

@@ -12,7 +12,7 @@ from __future__ import annotations
 import secrets
 import threading
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
@@ -97,9 +97,13 @@ class MemberClient:
 class Canary:
     """The threads that write, read and watch the members during one run."""
 
-    def __init__(self, session: Session, *, reconnects: bool = False) -> None:
-        """Pass `reconnects` if a lost SSH connection will come back, as after a reboot."""
+    def __init__(self, session: Session, *, reconnects: bool = False, absent: Collection[str] = ()) -> None:
+        """Pass `reconnects` if a lost SSH connection will come back, as after a reboot.
+
+        `absent` are the nodes that did not answer as members when the plan was made.
+        """
         self._reconnects = reconnects
+        self._absent = set(absent)
         nodes = [node for node in session.cluster.nodes if node.name in session.fleet.hosts]
         self._session = session
         self._members = [MemberClient(node.name, partial(connect, session, node.name)) for node in nodes]
@@ -213,7 +217,9 @@ class Canary:
                 member.reconnect("status")
                 reply = member.ask("status", STATUS, {})
                 term = int(reply.get("raftTerm", 0))
-                self._tally.record_answer(member.name, term, int(reply.get("leader", 0)))
+                leader = int(reply.get("leader", 0))
+                self._require_membership(member.name, leader)
+                self._tally.record_answer(member.name, term, leader)
                 member.reconnect("write", "read")
             except (ConnectionLost, PermissionError) as error:
                 member.record_error(error)
@@ -226,6 +232,15 @@ class Canary:
                 self._tally.record_silence(member.name)
             self._stopped.wait(pause)
         member.close()
+
+    def _require_membership(self, name: str, leader: int) -> None:
+        """Raise ConnectionError until an absent node follows a leader that the members have named.
+
+        Until then it may be a cluster of its own. Its IDs would not show that: an emptied founder gets the old ones.
+        """
+        if name in self._absent and not self._tally.knows_leader(leader):
+            raise ConnectionError("it does not follow this cluster's leader")
+        self._absent.discard(name)
 
     # -- requests ------------------------------------------------------------------------------
 
@@ -319,12 +334,15 @@ def disturbs(plan: Plan) -> bool:
 
 
 @contextmanager
-def with_canary(session: Session, plan: Plan, *, on: bool = True) -> Iterator[Canary]:
+def with_canary(
+    session: Session, plan: Plan, *, on: bool = True, absent: Collection[str] = ()
+) -> Iterator[Canary]:
     """Run a canary during a plan that disturbs members. Pass `on=False` if there is no quorum to lose.
 
     Its report goes to the screen and the journal, however the plan ends.
     """
-    canary = Canary(session, reconnects=any(isinstance(step, Reboot) for step in plan.steps))
+    reboots = any(isinstance(step, Reboot) for step in plan.steps)
+    canary = Canary(session, reconnects=reboots, absent=absent)
     if not (on and session.ui.canary and disturbs(plan)):
         yield canary
         return

@@ -44,7 +44,9 @@ def test_the_emptied_first_member_joins_again(k8s):
     assert attached.reports_unfinished_run(k8s)
     attached.run(k8s, "health", code=exit_codes.FAILED)
 
-    assert "stays in /var/lib/etcd/moved-aside." in attached.run(k8s, command).err
+    rejoined = attached.run(k8s, command)
+    assert "stays in /var/lib/etcd/moved-aside." in rejoined.err
+    assert "none lost" in rejoined.out  # the canary did not take the cluster of one for a member
     attached.await_healthy(k8s)
     kubelet.await_write(node)
     assert kubelet.api_server(node) != api_server  # the API server was restarted

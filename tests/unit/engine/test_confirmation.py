@@ -47,7 +47,7 @@ def run(make_deployment, monkeypatch):
         events = []
 
         @contextmanager
-        def canary(session, plan, *, on):
+        def canary(session, plan, *, on, absent):
             events.append("canary started")
             yield
             events.append("canary stopped")

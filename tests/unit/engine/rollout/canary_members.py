@@ -26,6 +26,8 @@ class Store:
     stalled: set[str] = field(default_factory=set)
     """The members that accept requests, but apply them only in `resume_stalled`."""
     pending: list[tuple[FakeConnection, str, Mapping[str, Any]]] = field(default_factory=list)
+    alone: set[str] = field(default_factory=set)
+    """The members that run as a cluster of their own: each has another leader, and none of the keys."""
     next_read_is_empty: bool = False
     leases: set[str] = field(default_factory=set)
     lock: threading.Lock = field(default_factory=threading.Lock)
@@ -63,6 +65,8 @@ class FakeConnection:
             raise TimeoutError("timed out")
         with self.store.lock:
             self.store.asked.append((self.name, path))
+            if self.name in self.store.alone:
+                return {"raftTerm": "5", "leader": "1"} if path == STATUS else {}
             return self._answer(path.rpartition("/")[2], body)
 
     def _keys_in_range(self, body: Mapping[str, Any]) -> list[str]:

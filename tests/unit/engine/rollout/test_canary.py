@@ -140,6 +140,26 @@ def test_canary_fails_over_to_the_next_member(
     assert any(canary.report.stops.values())  # some member was measured as down
 
 
+def test_an_absent_member_is_used_only_once_it_follows_the_clusters_leader(
+    store: Store, session: Callable[..., Session]
+) -> None:
+    """An emptied member may run as a cluster of its own until the plan replaces it, even with its old IDs."""
+    store.alone.add("n1")
+    with with_canary(session(events=[]), RESTART_PLAN, absent={"n1"}) as canary:
+        wait_for_writes(canary)
+        until(lambda: store.asked.count(("n1", STATUS)) > 1)
+        # Every request goes round all members, so n1 has its turn.
+        store.unavailable = dict.fromkeys(("n2", "n3"), TimeoutError("no answer"))
+        until(lambda: store.missed == {"n2", "n3"})
+        assert {path for name, path in store.asked if name == "n1"} == {STATUS}
+
+        store.alone.clear()
+        wait_for_writes(canary)
+    assert ("n1", "/v3/kv/put") in store.asked
+    assert canary.report
+    assert (canary.report.lost, canary.report.stale, canary.report.leader_changes) == (0, 0, 0)
+
+
 def test_lost_ssh_connection_is_not_reopened(store: Store, session: Callable[..., Session]) -> None:
     with with_canary(session(events=[]), RESTART_PLAN) as canary:
         wait_for_writes(canary)
