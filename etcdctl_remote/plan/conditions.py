@@ -204,7 +204,8 @@ def why_unhealthy(state: ClusterState, node: str) -> str:
     if host.health.ok:
         return ""
     if not host.unit.running:
-        return f"etcd is {host.unit.active} ({host.unit.sub}, {host.unit.result})"
+        details = filter(None, (host.unit.sub, host.unit.result))  # a static pod has no result
+        return f"etcd is {host.unit.active} ({', '.join(details)})"
     if host.denied:
         return denial(node, host)
     return host.endpoint_error or host.members_error or "etcd does not respond yet"

@@ -111,7 +111,7 @@ def test_all_serve_fails_if_members_are_in_different_clusters() -> None:
 @pytest.mark.parametrize(
     ("host", "why"),
     [
-        (HostState("n1"), "n1: etcd is inactive (dead, )"),
+        (HostState("n1"), "n1: etcd is inactive (dead)"),
         (
             HostState("n1", unit=UnitState("failed", "failed", result="exit-code")),
             "n1: etcd is failed (failed, exit-code)",
