@@ -109,11 +109,6 @@ class Tally:
         with self._lock:
             return self._nodes[node].last is not None
 
-    def knows_leader(self, leader: int) -> bool:
-        """Whether a recorded answer has named this leader."""
-        with self._lock:
-            return leader in self._leaders.values()
-
     def record_silence(self, node: str) -> None:
         with self._lock:
             self._nodes[node].missed = True

@@ -215,11 +215,11 @@ class Canary:
         while not self._stopped.is_set():
             try:
                 member.reconnect("status")
+                if member.name in self._absent:
+                    self._admit(member)
                 reply = member.ask("status", STATUS, {})
                 term = int(reply.get("raftTerm", 0))
-                leader = int(reply.get("leader", 0))
-                self._require_membership(member.name, leader)
-                self._tally.record_answer(member.name, term, leader)
+                self._tally.record_answer(member.name, term, int(reply.get("leader", 0)))
                 member.reconnect("write", "read")
             except (ConnectionLost, PermissionError) as error:
                 member.record_error(error)
@@ -233,14 +233,15 @@ class Canary:
             self._stopped.wait(pause)
         member.close()
 
-    def _require_membership(self, name: str, leader: int) -> None:
-        """Raise ConnectionError until an absent node follows a leader that the members have named.
+    def _admit(self, member: MemberClient) -> None:
+        """Accept an absent node as a member if our first write has reached it; ConnectionError if not.
 
         Until then it may be a cluster of its own. Its IDs would not show that: an emptied founder gets the old ones.
         """
-        if name in self._absent and not self._tally.knows_leader(leader):
-            raise ConnectionError("it does not follow this cluster's leader")
-        self._absent.discard(name)
+        request = {"key": self._entry(1)["key"], "serializable": True}  # a learner answers only such reads
+        if not member.ask("status", "/v3/kv/range", request).get("kvs"):
+            raise ConnectionError("it lacks the first test key")
+        self._absent.discard(member.name)
 
     # -- requests ------------------------------------------------------------------------------
 

@@ -46,7 +46,7 @@ def test_the_emptied_first_member_joins_again(k8s):
 
     rejoined = attached.run(k8s, command)
     assert "stays in /var/lib/etcd/moved-aside." in rejoined.err
-    assert "none lost" in rejoined.out  # the canary did not take the cluster of one for a member
+    assert "none lost" in rejoined.out  # the canary has measured, beside the cluster of one
     attached.await_healthy(k8s)
     kubelet.await_write(node)
     assert kubelet.api_server(node) != api_server  # the API server was restarted

@@ -81,6 +81,18 @@ def test_checks_come_before_the_question_and_one_canary_covers_all_changes(run):
     ]
 
 
+def test_the_canary_learns_which_nodes_did_not_answer(make_deployment, monkeypatch):
+    deployment = make_deployment()
+    deployment.deploy()
+    state = deployment.world.observe()
+    hosts = {**state.hosts, "n2": replace(state.hosts["n2"], endpoint=None)}
+    options = {}
+    monkeypatch.setattr(confirmation, "with_canary", lambda *_, **given: options.update(given))
+    consent = Consent(lambda plan: None, NoTerminal(), yes=True)
+    confirm_and_execute(deployment.session(), consent, PLAN, replace(state, hosts=hosts), lambda _: None)
+    assert options == {"on": True, "absent": {"n2"}}
+
+
 def test_a_dry_run_only_checks(run):
     assert run(PLAN, yes=True, confirm="demo", dry_run=True) == ["peers checked"]
 

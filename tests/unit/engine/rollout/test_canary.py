@@ -140,18 +140,19 @@ def test_canary_fails_over_to_the_next_member(
     assert any(canary.report.stops.values())  # some member was measured as down
 
 
-def test_an_absent_member_is_used_only_once_it_follows_the_clusters_leader(
+def test_an_absent_member_is_used_only_once_it_has_the_first_write(
     store: Store, session: Callable[..., Session]
 ) -> None:
     """An emptied member may run as a cluster of its own until the plan replaces it, even with its old IDs."""
     store.alone.add("n1")
     with with_canary(session(events=[]), RESTART_PLAN, absent={"n1"}) as canary:
         wait_for_writes(canary)
-        until(lambda: store.asked.count(("n1", STATUS)) > 1)
+        until(lambda: store.asked.count(("n1", "/v3/kv/range")) > 1)
+        until(lambda: canary._tally.knows("n2") and canary._tally.knows("n3"))
         # Every request goes round all members, so n1 has its turn.
         store.unavailable = dict.fromkeys(("n2", "n3"), TimeoutError("no answer"))
         until(lambda: store.missed == {"n2", "n3"})
-        assert {path for name, path in store.asked if name == "n1"} == {STATUS}
+        assert {path for name, path in store.asked if name == "n1"} == {"/v3/kv/range"}
 
         store.alone.clear()
         wait_for_writes(canary)
