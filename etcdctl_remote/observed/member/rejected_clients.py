@@ -17,6 +17,8 @@ from .log_events import EventKind, Log, LogEvent
 
 RECENT = 30.0
 """A client counts as still trying for this many seconds after its last rejection, plus twice its longest pause."""
+SAME_ATTEMPT = 0.5
+"""Within this many seconds, etcd logs both ends of a failed connection to itself."""
 SHOWN = 5
 """How many clients a report names."""
 _CERTIFICATE_REASON = re.compile(r"certificate: x509: (.*?)(?:: | \(|$)")
@@ -114,7 +116,7 @@ def _connections(cluster: ClusterSpec, node: str, log: Log) -> Iterator[Rejectio
         is_own_gateway = _may_be_gateway(event) and (gateway_fails or not surely_client)
         if not is_own_host:
             yield Rejection(node, event.at, _reason(event), who, str(address))
-        elif not is_own_gateway:
+        elif not (is_own_gateway or _gateway_failed_with(event, log)):
             yield Rejection(node, event.at, _reason(event), f"{who} (on {node})", own_address)
 
 
@@ -124,6 +126,12 @@ def _may_be_gateway(event: LogEvent) -> bool:
     The caller also wants a logged failure of the gateway, except from etcd 3.4, which does not always log one.
     """
     return bool(_CERTIFICATE_REASON.search(event.get("error"))) and "expired" not in event.get("error")
+
+
+def _gateway_failed_with(event: LogEvent, log: Log) -> bool:
+    """Whether a client broke off the handshake just as the gateway failed: the gateway may reject etcd's certificate."""
+    delays = (abs(failure.at - event.at) for failure in log.of(EventKind.GATEWAY_FAILED))
+    return "remote error" in event.get("error") and any(delay < SAME_ATTEMPT for delay in delays)
 
 
 def _reason(event: LogEvent) -> str:

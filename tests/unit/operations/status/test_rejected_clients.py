@@ -115,6 +115,15 @@ def test_a_client_on_the_members_own_host_is_named_with_that_host():
     assert "`check --from 10.0.0.1`" in line
 
 
+@pytest.mark.parametrize(("gateway_failures", "is_named"), [((990.01, 999.01), False), ((900,), True)])
+def test_a_gateway_that_rejects_etcds_certificate_is_no_client(gateway_failures, is_named):
+    """With `client-cert-allowed-hostname`, the gateway wants that name in etcd's own certificate."""
+    fields = {"remote-addr": "10.0.0.1:1", "error": "remote error: tls: bad certificate"}
+    rejected = event_log(EventKind.REJECTED, 990, 999, **fields)
+    failed = event_log(EventKind.GATEWAY_FAILED, *gateway_failures)
+    assert bool(warnings(n1=Log((*rejected.events, *failed.events)))) == is_named
+
+
 def test_a_reason_that_we_do_not_know_is_shown_as_etcd_gives_it():
     log = event_log(
         EventKind.REJECTED, 990, 999, **{"remote-addr": "10.0.9.9:1", "error": "tls: something `new`"}
