@@ -6,7 +6,7 @@
 # $1 the path of etcdctl
 require_installed() {
   [ -x "$1" ] || {
-    echo "etcdctl is not installed on this host: run \`deploy\`" >&2
+    echo "etcdctl is not installed on this host: run \`deploy\` for a new cluster, or else \`status\`" >&2
     exit 127
   }
 }

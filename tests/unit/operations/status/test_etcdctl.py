@@ -211,7 +211,10 @@ def test_missing_etcdctl_exits_127_with_advice_to_deploy(tmp_path: Path) -> None
     result = etcdctl(
         fake_session(LocalHost("n1"), spec=cluster_spec(size=1, paths=Layout(bin=str(tmp_path)))), "get k"
     )
-    assert (result.exit, result.stderr) == (127, b"etcdctl is not installed on this host: run `deploy`\n")
+    assert (result.exit, result.stderr) == (
+        127,
+        b"etcdctl is not installed on this host: run `deploy` for a new cluster, or else `status`\n",
+    )
 
 
 def test_etcdctl_runs_on_the_named_or_first_reachable_node(tmp_path: Path) -> None:

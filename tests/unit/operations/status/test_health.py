@@ -29,7 +29,10 @@ ALARMED = command_result(
     stderr='{"level":"warn","msg":"x"}\nError: unhealthy cluster\n',
     exit=1,
 )
-NO_ETCDCTL = command_result(stderr="etcdctl is not installed on this host: run `deploy`\n", exit=127)
+NO_ETCDCTL = command_result(
+    stderr="etcdctl is not installed on this host: run `deploy` for a new cluster, or else `status`\n",
+    exit=127,
+)
 NO_ROUTE = Unreachable("n3: no route to host", "is it up?")
 
 
@@ -66,7 +69,7 @@ def test_every_endpoint_has_a_line() -> None:
             "https://10.0.0.4:2379",
             healthy=False,
             took_ms=None,
-            error="etcdctl is not installed on this host: run `deploy`",
+            error="etcdctl is not installed on this host: run `deploy` for a new cluster, or else `status`",
             asked=False,
         ),
     )
