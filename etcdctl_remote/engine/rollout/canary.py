@@ -128,7 +128,8 @@ class Canary:
     @property
     def trouble(self) -> str:
         """What keeps the canary from writing."""
-        errors = (member.last_error for member in self._members if member.last_error)
+        admitted = (member for member in self._members if member.name not in self._absent)
+        errors = (member.last_error for member in admitted if member.last_error)
         return self._why_unchecked or next(errors, "")
 
     def start(self) -> None:

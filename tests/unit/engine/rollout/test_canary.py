@@ -161,6 +161,17 @@ def test_an_absent_member_is_used_only_once_it_has_the_first_write(
     assert (canary.report.lost, canary.report.stale, canary.report.leader_changes) == (0, 0, 0)
 
 
+@pytest.mark.usefixtures("no_wait_for_first_write")
+def test_an_absent_member_is_not_blamed_for_failed_writes(
+    store: Store, session: Callable[..., Session]
+) -> None:
+    store.unavailable = dict.fromkeys(("n2", "n3"), ConnectionRefusedError("refused"))
+    with with_canary(session(events=[]), RESTART_PLAN, absent={"n1"}) as canary:
+        until(lambda: store.asked.count(("n1", "/v3/kv/range")) > 1 and store.dialled.count("n2") > 1)
+    assert canary.report
+    assert canary.report.why == "n2: refused"
+
+
 def test_lost_ssh_connection_is_not_reopened(store: Store, session: Callable[..., Session]) -> None:
     with with_canary(session(events=[]), RESTART_PLAN) as canary:
         wait_for_writes(canary)
