@@ -104,7 +104,6 @@ def _connections(cluster: ClusterSpec, node: str, log: Log) -> Iterator[Rejectio
         as_address(name or "") for other in others for name in (other.address, other.advertise, *other.names)
     }
     own_address = cluster.node(node).address or node
-    gateway_fails = bool(log.of(EventKind.GATEWAY_FAILED))
     for event in log.of(EventKind.REJECTED):
         address = as_address(event.get("remote-addr").rpartition(":")[0].strip("[]"))  # IP:PORT or [IP]:PORT
         surely_client = "client endpoint" in event.text  # only versions after 3.4 say which port it was
@@ -113,25 +112,22 @@ def _connections(cluster: ClusterSpec, node: str, log: Log) -> Iterator[Rejectio
             continue
         who = f"{'the client' if surely_client else 'a client or peer'} at {address}"
         is_own_host = address.is_loopback or address == as_address(own_address)
-        is_own_gateway = _may_be_gateway(event) and (gateway_fails or not surely_client)
         if not is_own_host:
             yield Rejection(node, event.at, _reason(event), who, str(address))
-        elif not (is_own_gateway or _gateway_failed_with(event, log)):
+        elif not _may_be_gateway(event, log, names_port=surely_client):
             yield Rejection(node, event.at, _reason(event), f"{who} (on {node})", own_address)
 
 
-def _may_be_gateway(event: LogEvent) -> bool:
-    """Whether etcd may have rejected its own JSON gateway, whose server certificate need not be valid for a client.
+def _may_be_gateway(event: LogEvent, log: Log, *, names_port: bool) -> bool:
+    """Whether a connection from the member's host may be from etcd's own JSON gateway, which logs its failure too.
 
-    The caller also wants a logged failure of the gateway, except from etcd 3.4, which does not always log one.
+    etcd 3.4 often omits that line. There, a certificate counts as the gateway's unless it has expired: the gateway
+    presents the server's, which need not be valid for a client.
     """
-    return bool(_CERTIFICATE_REASON.search(event.get("error"))) and "expired" not in event.get("error")
-
-
-def _gateway_failed_with(event: LogEvent, log: Log) -> bool:
-    """Whether a client broke off the handshake just as the gateway failed: the gateway may reject etcd's certificate."""
-    delays = (abs(failure.at - event.at) for failure in log.of(EventKind.GATEWAY_FAILED))
-    return "remote error" in event.get("error") and any(delay < SAME_ATTEMPT for delay in delays)
+    if any(abs(failure.at - event.at) < SAME_ATTEMPT for failure in log.of(EventKind.GATEWAY_FAILED)):
+        return True
+    error = event.get("error")
+    return not names_port and bool(_CERTIFICATE_REASON.search(error)) and "expired" not in error
 
 
 def _reason(event: LogEvent) -> str:

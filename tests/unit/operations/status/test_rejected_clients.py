@@ -40,6 +40,13 @@ def event_log(kind, *times, **fields):
 WRONG_USAGE = "certificate specifies an incompatible key usage"
 OWN_HOST = rejection_log(990, 999, address="127.0.0.1", reason=WRONG_USAGE)
 """Rejections from the member's own host: those of a client there, or of etcd's own JSON gateway."""
+# With `client-cert-allowed-hostname`, the gateway wants that name in etcd's own certificate.
+BAD_SERVER_CERTIFICATE = event_log(
+    EventKind.REJECTED,
+    990,
+    999,
+    **{"remote-addr": "10.0.0.1:1", "error": "remote error: tls: bad certificate"},
+)
 
 
 def warnings_and_cost(last_task="", **logs):
@@ -83,7 +90,6 @@ def test_one_client_gets_one_line_for_all_members():
             rejection_log(990, 999, address="10.0.0.2", text="rejected connection"), id="maybe a peer"
         ),
         pytest.param(rejection_log(990, 999, address="`reboot`"), id="no address"),
-        pytest.param(Log((*OWN_HOST.events, LogEvent(999, EventKind.GATEWAY_FAILED))), id="its own gateway"),
         pytest.param(
             rejection_log(990, 999, address="127.0.0.1", reason=WRONG_USAGE, text="rejected connection"),
             id="maybe the gateway of 3.4",
@@ -116,10 +122,10 @@ def test_a_client_on_the_members_own_host_is_named_with_that_host():
 
 
 @pytest.mark.parametrize(("gateway_failures", "is_named"), [((990.01, 999.01), False), ((900,), True)])
-def test_a_gateway_that_rejects_etcds_certificate_is_no_client(gateway_failures, is_named):
-    """With `client-cert-allowed-hostname`, the gateway wants that name in etcd's own certificate."""
-    fields = {"remote-addr": "10.0.0.1:1", "error": "remote error: tls: bad certificate"}
-    rejected = event_log(EventKind.REJECTED, 990, 999, **fields)
+@pytest.mark.parametrize("rejected", [OWN_HOST, BAD_SERVER_CERTIFICATE], ids=["by etcd", "by the gateway"])
+def test_a_rejection_is_the_gateways_only_if_that_failed_at_the_same_time(
+    rejected, gateway_failures, is_named
+):
     failed = event_log(EventKind.GATEWAY_FAILED, *gateway_failures)
     assert bool(warnings(n1=Log((*rejected.events, *failed.events)))) == is_named
 
