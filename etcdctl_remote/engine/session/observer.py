@@ -157,6 +157,14 @@ class Observer:
         )
         return case_matched(self.cluster, replace(state, hosts={**state.hosts, **examined_hosts}))
 
+    def lowest_minor_version(self, node: str) -> str:
+        """Ask a member for its cluster version, such as "3.4"; the inventory's if it does not say.
+
+        etcd raises that version only when all members run a newer one, so it also speaks for those that are down.
+        """
+        wire = probe_ports(self.running(node), self.certs.readable(), self.fleet.hosts[node])
+        return wire.cluster_version.rpartition(".")[0] or self.cluster.version.minor_version
+
     def certificates(self) -> dict[str, NodeCertificates]:
         """Read the certificates on every host that answers."""
         by_host, _ = self.fleet.ask_all(self.certificates_of, "read certificates")

@@ -62,17 +62,18 @@ class Admin:
     node: str
     connect: Callable[[], MemberApi]
     accounts: Accounts
-    absent_old_members: tuple[str, ...] = ()
-    """Members that may still run 3.4, if no member of that version can take our requests."""
+    absent_old_members: Callable[[], tuple[str, ...]] = tuple
+    """Names the members that may still run 3.4, if no member of that version can take our requests."""
 
     def stages(self, title: str, changes: Iterable[Change]) -> tuple[Stage, ...]:
         """Return one stage that makes these changes, or no stage if there are no changes."""
         steps = tuple(
             ChangeAuth(self.node, change.title, change.requests, self.connect) for change in changes
         )
-        if self.absent_old_members and any("password" in body for step in steps for _, body in step.requests):
+        sets_password = any("password" in body for step in steps for _, body in step.requests)
+        if sets_password and (absent := self.absent_old_members()):
             raise Refused(
-                f"{', '.join(self.absent_old_members)} may still run etcd 3.4, which would store an empty password",
+                f"{', '.join(absent)} may still run etcd 3.4, which would store an empty password",
                 "first bring back all members and finish the upgrade: `status` names the commands",
             )
         return (Stage(title, steps),) if steps else ()
@@ -121,12 +122,15 @@ def answering_nodes(cluster: ClusterSpec, state: ClusterState) -> list[str]:
     return sorted(nodes, key=lambda node: not _runs_3_4(cluster, state.hosts[node]))
 
 
-def absent_old_members(cluster: ClusterSpec, state: ClusterState, asked: str) -> tuple[str, ...]:
-    """Name the members that may run 3.4, if the `asked` one does not. The inventory has 3.4 until the upgrade's end."""
-    if cluster.version.minor_version != "3.4" or _runs_3_4(cluster, state.hosts[asked]):
-        return ()
+def absent_old_members(session: Session, state: ClusterState, asked: str) -> tuple[str, ...]:
+    """Name the members that may run 3.4, if the `asked` one does not."""
+    cluster = session.cluster
     upgraded = [node for node in answering_nodes(cluster, state) if not _runs_3_4(cluster, state.hosts[node])]
-    return tuple(node.name for node in cluster.nodes if node.name not in upgraded)
+    names = {node.name for node in cluster.nodes}
+    names |= {member.name for member in state.members if member.started}
+    others = tuple(sorted(names.difference(upgraded)))
+    is_mixed = asked in upgraded and others and session.observer.lowest_minor_version(asked) == "3.4"
+    return others if is_mixed else ()
 
 
 def _runs_3_4(cluster: ClusterSpec, host: HostState) -> bool:
@@ -146,7 +150,7 @@ def find_root_access(
     for node in answering_nodes(session.cluster, state):
         try:
             access = _try_callers(session, node, _callers(session, node, root), logins)
-            return replace(access, absent_old_members=absent_old_members(session.cluster, state, node))
+            return replace(access, absent_old_members=partial(absent_old_members, session, state, node))
         except NoRootAccess:
             raise
         except ERRORS as error:

@@ -45,12 +45,12 @@ def run_etcdctl(
     Output is passed on as it arrives, without a time limit, because `watch` never ends. No shell
     parses the words.
     """
-    if session.cluster.version.minor_version == "3.4" and _means(words, "auth status"):
+    host = session.fleet.hosts[choose(session, node)]
+    if _means(words, "auth status") and session.observer.lowest_minor_version(host.name) == "3.4":
         raise Refused(
             "etcd 3.4 has no `auth status`, and crashes if a newer member passes it on; nothing was sent",
             "`check` says whether clients need a login",
         )
-    host = session.fleet.hosts[choose(session, node)]
     program, *our_flags = argv(session.cluster, session.cluster.node(host.name))
     options = itertools.takewhile(lambda word: word != "--", words)  # after `--`, no word is a flag
     typed_flags = {word.split("=", 1)[0] for word in options if word.startswith("--")}

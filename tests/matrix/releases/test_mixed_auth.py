@@ -52,7 +52,9 @@ def accepting_members(lab, password):
     return [node.name for node in lab.nodes if accepts(node)]
 
 
-def test_the_old_member_keeps_running_and_gets_the_new_password(lab):
+@pytest.mark.parametrize("in_inventory", [OLD, NEW])
+def test_the_old_member_keeps_running_and_gets_the_new_password(lab, in_inventory):
+    drive.edit(lab, version=in_inventory)  # an operator may write the new version before the upgrade
     before = attached.processes(lab)
     drive.must(lab, "status")
     drive.must(lab, "check")
