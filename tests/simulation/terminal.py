@@ -29,6 +29,7 @@ from invoke.parser import Parser, ParserContext
 from etcdctl_remote.console.terminal.ask import TerminalAsker
 from etcdctl_remote.engine.rollout import apply, canary
 from etcdctl_remote.engine.rollout.trials import new_certificates
+from etcdctl_remote.engine.session import observer as observer_module
 from etcdctl_remote.engine.session.observer import Observer
 from etcdctl_remote.errors import Problem, Unreachable
 from etcdctl_remote.observed.host.findings import Finding, Grade
@@ -211,6 +212,9 @@ def _connect_hosts(terminal: Terminal, patch) -> None:
         observer.contact.last_seen.update(hosts)
         return observer._with_markers(observer._cluster_state(hosts, {}, state.taken_at))
 
+    def probe_ports(cluster, generation, host):
+        return terminal.world.observe({}, [host.name]).hosts[host.name].wire
+
     def observe_owners(session, timeout):
         hosts = terminal.world.observe().hosts
         return {name: hosts[name] for name in session.fleet.hosts}
@@ -219,6 +223,7 @@ def _connect_hosts(terminal: Terminal, patch) -> None:
     patch(other_owners, "_observe_hosts", observe_owners)
     patch(checked_session, "_hold_lock", lambda session, policy: nullcontext(session))
     patch(Observer, "observe", observe)
+    patch(observer_module, "probe_ports", probe_ports)
     patch(Observer, "examine", lambda observer, state: state)
     patch(Observer, "certificates", lambda observer: {})
     patch(apply, "acquire_for_hosts", lambda *_: FAKE_ARCHIVE)
