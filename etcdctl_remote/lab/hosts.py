@@ -225,8 +225,10 @@ def _run_by_nsenter(node: LabNode, argv: Sequence[str]) -> tuple[str, str, int] 
     if state["Status"] != "running" or not groups.is_file() or str(container.id) not in groups.read_text():
         return None
     namespaces = ("--mount", "--uts", "--ipc", "--net", "--pid", "--root", "--wd")
+    # A shell waits for the command. nsenter would stop with it when a shutdown stops all processes, and never go on.
+    waiting_shell = ("sh", "-c", '"$@"; exit', "sh")
     process = subprocess.run(  # noqa: S603 - the lab's own scripts
-        [nsenter, "--target", str(state["Pid"]), *namespaces, "--", *argv],
+        [nsenter, "--no-fork", "--target", str(state["Pid"]), *namespaces, "--", *waiting_shell, *argv],
         stdin=subprocess.DEVNULL,
         capture_output=True,
         check=False,

@@ -10,11 +10,13 @@ from __future__ import annotations
 import json
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from itertools import product
 from pathlib import Path
 from typing import Any
 
+from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.plan.journal_entries import journal_path
@@ -184,8 +186,10 @@ def _restore_disks(lab: Lab, node: LabNode) -> None:
 
 
 def _freeze(lab: Lab, node: LabNode) -> None:
-    with faults.frozen(node, "etcd.service"):
-        time.sleep(2 * ELECTION_TIMEOUT)
+    faults.freeze(node, "etcd.service")
+    time.sleep(2 * ELECTION_TIMEOUT)
+    with suppress(Failed):  # `reboot` may be shutting the node down, which also ends the freeze
+        faults.thaw(node, "etcd.service")
 
 
 NO_FAULT = Fault("no fault")

@@ -235,6 +235,13 @@ def test_a_frozen_sshd_accepts_and_says_nothing(lab3: nodes.Lab) -> None:
     assert ssh(lab3, n1, "true").returncode == 0
 
 
+@pytest.mark.timeout(30, func_only=True)
+def test_a_command_that_is_stopped_and_continued_on_a_node_ends(lab3: nodes.Lab) -> None:
+    """systemd does that to all processes at the end of a shutdown."""
+    script = "(sleep 1; kill -CONT $$) & kill -STOP $$; echo continued"
+    assert execute(lab3.nodes[0], script) == "continued\n"
+
+
 def test_a_jump_host_reaches_the_nodes(lab_factory: LabOf) -> None:
     lab = lab_factory(nodes=1, jump=True)
     assert lab.jump is not None
