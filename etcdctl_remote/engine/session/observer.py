@@ -163,7 +163,9 @@ class Observer:
         etcd raises that version only when all members run a newer one, so it also speaks for those that are down.
         """
         wire = probe_ports(self.running(node), self.certs.readable(), self.fleet.hosts[node])
-        return wire.cluster_version.rpartition(".")[0] or self.cluster.version.minor_version
+        if wire.cluster_version in ("", "3.0.0"):  # etcd's placeholder until it has heard from all members
+            return self.cluster.version.minor_version
+        return wire.cluster_version.rpartition(".")[0]
 
     def certificates(self) -> dict[str, NodeCertificates]:
         """Read the certificates on every host that answers."""

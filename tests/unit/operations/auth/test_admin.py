@@ -48,7 +48,13 @@ def test_an_absent_member_matters_only_if_the_others_are_upgraded(release, absen
 
 @pytest.mark.parametrize(
     ("reported", "in_inventory", "absent"),
-    [("3.4.0", "3.5.30", ("n3",)), ("3.5.0", "3.4.45", ()), ("", "3.4.45", ("n3",)), ("", "3.5.30", ())],
+    [
+        ("3.4.0", "3.5.30", ("n3",)),
+        ("3.5.0", "3.4.45", ()),
+        ("", "3.4.45", ("n3",)),
+        ("3.0.0", "3.4.45", ("n3",)),
+        ("", "3.5.30", ()),
+    ],
 )
 def test_the_inventorys_version_counts_only_if_etcd_reports_none(reported, in_inventory, absent):
     state = denying_members(n1="3.5.30", n2="3.5.30")
