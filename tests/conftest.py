@@ -23,7 +23,7 @@ from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab import access, releases
 from etcdctl_remote.lab import nodes as labs
 from tests import released, shells
-from tests.cluster import matrix, preinstalled, secrets
+from tests.cluster import matrix, matrix_page, preinstalled, secrets
 from tests.cluster.version_pairs import PAIRS
 from tests.lab import faults, owners
 from tests.lab.fixture_types import NEWEST, LabFactory, LabOptions, Release
@@ -254,7 +254,7 @@ def _write_page(verdicts: Sequence[Sequence[str]]) -> None:
     """Bring the page of the fault matrix up to date."""
     page = Path(__file__).parents[1] / "docs" / "fault-matrix.md"
     before = page.read_text(encoding="utf-8") if page.is_file() else ""
-    text = matrix.table(verdicts, before, version=NEWEST)
+    text = matrix_page.table(verdicts, before, version=NEWEST)
     page.write_text(text, encoding="utf-8")
 
 

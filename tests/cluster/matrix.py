@@ -9,38 +9,28 @@ from __future__ import annotations
 
 import json
 import time
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import product
 from pathlib import Path
 from typing import Any
 
-from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, LabNode, each
+from etcdctl_remote.lab.model import Lab, each
 from etcdctl_remote.plan.journal_entries import journal_path
 from tests import exit_codes
 from tests.journals import read
-from tests.lab import faults
 
 from . import clients, drive, short_deadlines
 from .killing import KILLED, PROGRAM_KILLED_AT, last_run
-from .matrix_tasks import (
-    AWAIT_ANSWER,
-    TASKS,
-    Task,
-    await_healthy,
-    base,
-    ensure_version,
-    inventory_lab,
-    second_address,
-)
+from .matrix_faults import FAULTS, KILLED_TOOL, NO_FAULT, PARTITIONED, STEP_FAULTS, Fault
+from .matrix_tasks import TASKS, Task, await_healthy, base, ensure_version, inventory_lab
 
+CELLS = tuple(product(TASKS, FAULTS))
 CELL = "cell"
 """The name of the report property that carries a verdict, as JSON: task, fault, text."""
-ELECTION_TIMEOUT = 1.0
-"""Seconds: etcd's election timeout in this lab."""
+REAL_DEADLINES = {(task, PARTITIONED.name) for task in ("restart", "rotate-certs", "defrag")}
+"""One cell for each deadline that a fault outlasts. Elsewhere, the run under the fault has short deadlines."""
 STOPPED_CODES = (exit_codes.FAILED, exit_codes.UNREACHABLE, exit_codes.REFUSED)
 """The exit codes of a run that met a fault: a step failed, a host is unreachable, or the gate refused."""
 LONGEST_RUN = 400
@@ -54,36 +44,8 @@ EXITS = """journalctl -u etcd -o short-precise | grep -E 'systemd|panic|fatal|re
 """Prints the lines of the journal that tell why etcd has exited."""
 WRITE_PAUSE = 0.1
 """Seconds between a client's writes. Each makes a new connection, and shorter gaps do not matter here."""
-BRIEF_FAULT = 5.0
-"""Seconds that a transient fault lasts."""
 AWAIT_WRITE = """n=0; until etcdctl.sh --command-timeout=2s put probe 1 >/dev/null 2>&1
 do n=$((n+1)); [ $n -lt 30 ] || exit 1; sleep 0.2; done"""
-
-
-def do_nothing(lab: Lab, node: LabNode) -> None:
-    """Do nothing to the node."""
-
-
-@dataclass(frozen=True)
-class Fault:
-    """A fault on one node: how to cause it and how to repair it."""
-
-    name: str
-    strike: Callable[[Lab, LabNode], None] = do_nothing
-    heal: Callable[[Lab, LabNode], None] = do_nothing
-    prepare: Callable[[Lab, LabNode], None] = do_nothing
-    """Prepares the lab for the fault, before the clients start writing."""
-    before_task: bool = False
-    """Whether it strikes before the task begins."""
-    starts: int | None = 0
-    """How many starts of the node's etcd the fault itself causes; None if that is unpredictable."""
-    partitions: bool = False
-    """Whether it partitions the node from the others. A joining etcd then exits, and systemd restarts it."""
-    after_each_step: bool = False
-    """Whether the task is run once for each step, with a fault after that step on its host. See `STEP_FAULTS`."""
-
-    def __str__(self) -> str:
-        return self.name
 
 
 @dataclass(frozen=True)
@@ -102,137 +64,6 @@ class Verdict:
     def text(self) -> str:
         """`completed` or `stopped`, followed by what the operator saw."""
         return f"completed{self.details}" if self.code == 0 else f"stopped{self.details}"
-
-
-# -- faults --------------------------------------------------------------------------------
-
-SHRINK_DISK = """run=$(systemctl is-active etcd); systemctl stop etcd 2>/dev/null; set -e
-mkdir -p /var/lib/etcd; mv /var/lib/etcd /var/lib/etcd.big; mkdir /var/lib/etcd
-mount -t tmpfs -o size=400m tmpfs /var/lib/etcd; cp -a /var/lib/etcd.big/. /var/lib/etcd/
-chown --reference=/var/lib/etcd.big /var/lib/etcd; chmod --reference=/var/lib/etcd.big /var/lib/etcd
-[ "$run" != active ] || systemctl start etcd"""
-RESTORE_DISK = """run=$(systemctl is-active etcd); systemctl stop etcd 2>/dev/null; set -e
-rm -rf /var/lib/etcd.big; cp -a /var/lib/etcd /var/lib/etcd.big; umount /var/lib/etcd
-rmdir /var/lib/etcd; mv /var/lib/etcd.big /var/lib/etcd
-[ "$run" = inactive ] || { systemctl reset-failed etcd; systemctl start --no-block etcd; }"""
-AWAIT_HEALTHY = f"systemctl is-enabled -q etcd 2>/dev/null || exit 0; ({AWAIT_ANSWER}) || :"
-"""Waits until a member is healthy, for a limited time. A node whose unit is not enabled is skipped."""
-AWAIT_PEER_LINKS = """n=0; while ss -Hti state established '( sport = :2380 or dport = :2380 )' | grep -q backoff:
-do n=$((n+1)); [ $n -lt 130 ] || exit 1; sleep 1; done"""
-"""Waits for the connections between members.
-
-etcd keeps them through a partition, and each resumes only at its next retransmission, up to two minutes later. So a
-member may reach its leader again, but not yet the third member.
-"""
-
-
-def _cut_ssh(lab: Lab, node: LabNode) -> None:
-    """Kill all SSH connections, but not the commands that they started. New connections work."""
-    execute(node, "pkill -KILL '^sshd'; systemctl reset-failed ssh; systemctl restart ssh")
-
-
-def _pull_cable(lab: Lab, node: LabNode) -> None:
-    """Drop all SSH packets silently, as a pulled cable does."""
-    faults.close(node, 22)
-
-
-def _power_off(lab: Lab, node: LabNode) -> None:
-    faults.power_off(node)
-
-
-def _power_on(lab: Lab, node: LabNode) -> None:
-    faults.power_on(node)
-
-
-def _reboot(lab: Lab, node: LabNode) -> None:
-    faults.reboot(node)
-
-
-def _partition(lab: Lab, node: LabNode) -> None:
-    faults.close(node, 2380)
-
-
-def _partition_briefly(lab: Lab, node: LabNode) -> None:
-    faults.close(node, 2380)
-    time.sleep(BRIEF_FAULT)
-    faults.rejoin(lab)
-
-
-def _rejoin(lab: Lab, node: LabNode) -> None:
-    faults.rejoin(lab)
-
-
-def _rejoin_peers(lab: Lab, node: LabNode) -> None:
-    faults.rejoin(lab)
-    each(lab.nodes, lambda node: execute(node, AWAIT_PEER_LINKS))
-
-
-def _shrink_disks(lab: Lab, node: LabNode) -> None:
-    """Give each node's data a small disk, one member at a time."""
-    for other in lab.nodes:
-        execute(other, SHRINK_DISK)
-        execute(other, AWAIT_HEALTHY)
-
-
-def _fill_disk(lab: Lab, node: LabNode) -> None:
-    faults.fill(node, "/var/lib/etcd")
-
-
-def _restore_disks(lab: Lab, node: LabNode) -> None:
-    faults.free(node, "/var/lib/etcd")
-    for other in (node, *(other for other in lab.nodes if other != node)):
-        execute(other, RESTORE_DISK)
-        execute(other, AWAIT_HEALTHY)
-
-
-def _freeze(lab: Lab, node: LabNode) -> None:
-    faults.freeze(node, "etcd.service")
-    time.sleep(2 * ELECTION_TIMEOUT)
-    with suppress(Failed):  # `reboot` may be shutting the node down, which also ends the freeze
-        faults.thaw(node, "etcd.service")
-
-
-NO_FAULT = Fault("no fault")
-"""Not a column of its own: `run_with_fault_after_each_step` begins with such a run."""
-PARTITIONED = Fault("2380 partitioned", _partition, _rejoin_peers, partitions=True)
-REBOOTED = Fault("node rebooted", _reboot, starts=1)
-KILLED_TOOL = Fault("kill -9")
-STEP_FAULTS = (KILLED_TOOL, Fault("cable pulled", _pull_cable, _rejoin), REBOOTED)
-"""The faults that strike after a step. They take turns by step, and each task starts with a different one."""
-FAULTS = (
-    Fault("SSH cut", _cut_ssh),
-    Fault("one other node down", _power_off, _power_on, before_task=True, starts=1),
-    REBOOTED,
-    Fault("2380 partitioned for 5 s", _partition_briefly, partitions=True),
-    Fault("disk full", _fill_disk, _restore_disks, prepare=_shrink_disks, starts=None),
-    Fault("etcd stopped for 2 election timeouts", _freeze),
-    PARTITIONED,
-    Fault(
-        "disk full from the start",
-        _fill_disk,
-        _restore_disks,
-        prepare=_shrink_disks,
-        before_task=True,
-        starts=None,
-    ),
-    Fault("struck after each step", after_each_step=True),
-)
-REAL_DEADLINES = {(task, PARTITIONED.name) for task in ("restart", "rotate-certs", "defrag")}
-"""One cell for each deadline that a fault outlasts. Elsewhere, the run under the fault has short deadlines."""
-
-
-CLEAN_UP = """systemctl stop etcd 2>/dev/null; umount /var/lib/etcd 2>/dev/null; rm -rf /var/lib/etcd.big
-ip addr del "$1/24" dev eth0 2>/dev/null; true"""
-
-
-def clean_up(lab: Lab) -> None:
-    """Remove what a failed cell may have left and a reset of the lab does not remove."""
-    for node in lab.nodes:
-        if node.handle().status == "running":
-            execute(node, CLEAN_UP, second_address(lab))
-
-
-# -- a cell --------------------------------------------------------------------------------
 
 
 def run_cell(lab: Lab, task: Task, fault: Fault, folder: Path, point: int | None = None) -> Verdict:
@@ -407,54 +238,3 @@ def _describe_failure(lab: Lab, done: drive.Done) -> str:
     end = last_run(lab)[-1]
     message = str(end.get("message", "")) or (done.err or done.out).strip().rpartition("\n")[2]
     return f", exit {done.code}: {message.strip().partition(chr(10))[0]}"
-
-
-# -- the table -----------------------------------------------------------------------------
-
-CELLS = tuple(product(TASKS, FAULTS))
-
-
-INTRODUCTION = """# The fault matrix
-
-This page shows what happens when something fails in the middle of a task. For example, if SSH is cut during
-`restart`, the task stops and the cluster keeps serving. You then run `restart` again.
-
-A test runs each task in the table under every fault, while applications write to the cluster.
-Two results are allowed:
-
-- **done**: the task completed despite the fault.
-- **stop**: the task stopped, and the other members still accepted writes. After the fault was removed, the same task
-  completed.
-
-In both cases every acknowledged write is there, all members hold the same data, and no member was restarted more often
-than the task needs. "Struck after each step" stands for several runs. Each run is interrupted after a different step,
-by `kill -9`, a cut link or a reboot. In that column, **stop** means that at least one run stopped.
-
-`make matrix PART=faults` writes this page (etcd {version}, Debian 12). In most cells, it shortens the task's waits.
-"""
-
-
-def table(verdicts: Iterable[Sequence[str]], before: str, *, version: str) -> str:
-    """Write the page: a row for each task, a column for each fault. Cells that did not run keep their result."""
-    results = _results(before) | {(task, fault): _table_word(text) for task, fault, text in verdicts}
-    faults = [fault.name for fault in FAULTS]
-    rows = [["task", *faults], ["---"] * (len(faults) + 1)]
-    rows += [[task.name, *(results.get((task.name, fault), "") for fault in faults)] for task in TASKS]
-    lines = [f"| {' | '.join(row)} |" for row in rows]
-    return "\n".join([INTRODUCTION.format(version=version), *lines, ""])
-
-
-def _table_word(text: str) -> str:
-    if text.startswith("completed"):
-        return "done"
-    return "stop" if text.startswith("stopped") else "**FAILED**"
-
-
-def _results(page: str) -> dict[tuple[str, str], str]:
-    """Read the table of a page, by task and fault. Its first row names the faults, and its second is a rule."""
-    rows = [[part.strip() for part in line.split("|")[1:-1]] for line in page.splitlines() if line[:1] == "|"]
-    return {
-        (task, fault): result
-        for task, *results in rows[2:]
-        for fault, result in zip(rows[0][1:], results, strict=True)
-    }

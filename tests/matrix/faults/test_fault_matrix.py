@@ -10,7 +10,7 @@ import pytest
 
 from etcdctl_remote.lab.model import Lab, Shape
 from tests.cluster import drive, matrix
-from tests.cluster.matrix import Fault
+from tests.cluster.matrix_faults import Fault, clean_up
 from tests.cluster.matrix_tasks import VERSION, Task, list_only_base
 from tests.lab.fixture_types import Release
 
@@ -39,7 +39,7 @@ class SharedCluster:
 
     def discard(self, lab: Lab) -> None:
         """Discard the cluster, so that the next cell gets a fresh one."""
-        matrix.clean_up(lab)
+        clean_up(lab)
         self.lab = None
 
 
