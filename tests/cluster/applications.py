@@ -155,9 +155,24 @@ def _kubeadm_flags(node, files):
 
 @contextmanager
 def patroni_paused(node):
-    execute(node, "patronictl -c /etc/sql pause --wait")
+    _toggle_pause(node, "pause")
     yield
-    execute(node, "patronictl -c /etc/sql resume --wait")
+    _await_patroni_cycle(node, "before the resume")  # only then has a reload given Patroni its new login
+    _toggle_pause(node, "resume")
+
+
+def _toggle_pause(node, verb):
+    answer = execute(node, 'patronictl -c /etc/sql "$1" --wait', verb)
+    assert "Success" in answer, answer  # patronictl also exits 0 if Patroni has refused
+
+
+def _await_patroni_cycle(node, when):
+    """Wait until Patroni has begun and ended a cycle as the leader."""
+    leading = patroni_log(node).count("the leader with the lock")
+    until(
+        lambda: patroni_log(node).count("the leader with the lock") > leading + 1,
+        lambda: f"{when}: {patroni_log(node)[-6000:]}",
+    )
 
 
 def enable_failsafe_mode(node):
@@ -176,11 +191,7 @@ def patroni_log(node):
 
 def assert_working(node, name, since):
     """Patroni has renewed its lease and was never demoted, and the API server writes. Return the longest gap in SQL."""
-    leading = patroni_log(node).count("the leader with the lock")
-    until(
-        lambda: patroni_log(node).count("the leader with the lock") > leading + 1,
-        lambda: f"after {name}: {patroni_log(node)[-6000:]}",
-    )
+    _await_patroni_cycle(node, f"after {name}")
     log = patroni_log(node)
     assert "demot" not in log.lower(), log[: log.lower().index("demot") + 500][-9000:]
 
