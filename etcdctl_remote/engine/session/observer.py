@@ -67,6 +67,15 @@ class MetricsListener:
 
 
 @dataclass(frozen=True)
+class MinorVersions:
+    """What one member says about versions, each such as "3.4"."""
+
+    own: str
+    lowest: str
+    """etcd raises it only when all members run a newer one, so it also speaks for those that are down."""
+
+
+@dataclass(frozen=True)
 class Observer:
     """Looks at the connected hosts, and asks their members with this computer's certificates."""
 
@@ -157,15 +166,16 @@ class Observer:
         )
         return case_matched(self.cluster, replace(state, hosts={**state.hosts, **examined_hosts}))
 
-    def lowest_minor_version(self, node: str) -> str:
-        """Ask a member for its cluster version, such as "3.4"; the inventory's if it does not say.
-
-        etcd raises that version only when all members run a newer one, so it also speaks for those that are down.
-        """
+    def minor_versions(self, node: str) -> MinorVersions:
+        """Ask a member for its own version and the cluster's. The inventory's stands for one that it does not say."""
         wire = probe_ports(self.running(node), self.certs.readable(), self.fleet.hosts[node])
-        if wire.cluster_version in ("", "3.0.0"):  # etcd's placeholder until it has heard from all members
-            return self.cluster.version.minor_version
-        return wire.cluster_version.rpartition(".")[0]
+
+        def minor(version: str) -> str:
+            if version in ("", "3.0.0"):  # etcd's placeholder until it has heard from all members
+                return self.cluster.version.minor_version
+            return version.rpartition(".")[0]
+
+        return MinorVersions(own=minor(wire.member_version), lowest=minor(wire.cluster_version))
 
     def certificates(self) -> dict[str, NodeCertificates]:
         """Read the certificates on every host that answers."""

@@ -61,8 +61,14 @@ def probe_ports(cluster: ClusterSpec, generation: Generation | None, host: Host)
         path="/metrics",
         plain=cluster.tls.plain_clients,
     )
-    peer, version = peer_request.result()
-    return Wire(client, peer, active_peers(metrics), parse_cluster_version(version))
+    peer, versions = peer_request.result()
+    return Wire(
+        client,
+        peer,
+        active_peers(metrics),
+        cluster_version=parse_version(versions, "etcdcluster"),
+        member_version=parse_version(versions, "etcdserver"),
+    )
 
 
 def links(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wire:
@@ -151,9 +157,9 @@ def responds(host: Host, peer_url: str, own: Credential | None, seconds: float) 
     return served.accepted or (own is None and served.refused)
 
 
-def parse_cluster_version(answer: str) -> str:
-    """Read the cluster version from a member's response to `/version`; empty if it has none."""
-    match = re.search(r'"etcdcluster":\s*"([0-9]{1,4}(?:\.[0-9]{1,4}){2})"', answer)
+def parse_version(answer: str, field: str) -> str:
+    """Read one version from a member's response to `/version`; empty if it has none."""
+    match = re.search(rf'"{field}":\s*"([0-9]{{1,4}}(?:\.[0-9]{{1,4}}){{2}})"', answer)
     return match[1] if match else ""
 
 

@@ -120,3 +120,5 @@ class Wire:
     None if unknown."""
     cluster_version: str = ""
     """The version the members agreed on: their lowest minor version, once all are known. Empty if unknown."""
+    member_version: str = ""
+    """The version that this member runs. Empty if unknown."""

@@ -129,7 +129,7 @@ def absent_old_members(session: Session, state: ClusterState, asked: str) -> tup
     names = {node.name for node in cluster.nodes}
     names |= {member.name for member in state.members if member.started}
     others = tuple(sorted(names.difference(upgraded)))
-    is_mixed = asked in upgraded and others and session.observer.lowest_minor_version(asked) == "3.4"
+    is_mixed = asked in upgraded and others and session.observer.minor_versions(asked).lowest == "3.4"
     return others if is_mixed else ()
 
 

@@ -46,11 +46,7 @@ def run_etcdctl(
     parses the words.
     """
     host = session.fleet.hosts[choose(session, node)]
-    if _means(words, "auth status") and session.observer.lowest_minor_version(host.name) == "3.4":
-        raise Refused(
-            "etcd 3.4 has no `auth status`, and crashes if a newer member passes it on; nothing was sent",
-            "`check` says whether clients need a login",
-        )
+    _refuse_what_harms_3_4(session, host.name, words)
     program, *our_flags = argv(session.cluster, session.cluster.node(host.name))
     options = itertools.takewhile(lambda word: word != "--", words)  # after `--`, no word is a flag
     typed_flags = {word.split("=", 1)[0] for word in options if word.startswith("--")}
@@ -74,6 +70,26 @@ def run_etcdctl(
             f"etcd on {host.name} does not respond (connection refused); try --node {' or '.join(other_nodes)}\n".encode()
         )
     return code
+
+
+def _refuse_what_harms_3_4(session: Session, node: str, words: Sequence[str]) -> None:
+    """Refuse the requests about auth that a member of 3.4 cannot apply if they come from a newer member."""
+    if _means(words, "auth status") and session.observer.minor_versions(node).lowest == "3.4":
+        raise Refused(
+            "etcd 3.4 has no `auth status`, and crashes if a newer member passes it on; nothing was sent",
+            "`check` says whether clients need a login",
+        )
+    if _sets_password(words):
+        versions = session.observer.minor_versions(node)
+        if versions.lowest == "3.4" and versions.own != "3.4":
+            raise Refused(
+                f"{node} runs etcd {versions.own}, and a member of 3.4 would store an empty password; nothing was sent",
+                "finish the upgrade first, or choose a member of 3.4 with --node: `status` shows the versions",
+            )
+
+
+def _sets_password(words: Sequence[str]) -> bool:
+    return _means(words, "user passwd") or (_means(words, "user add") and "--no-password" not in words)
 
 
 def split(arguments: str) -> tuple[str, ...]:

@@ -38,11 +38,12 @@ def client_file(lab, name):
     return lab.state / f"clients/{lab.name}/web/current/{name}"
 
 
-def accepting_members(lab, password):
-    """Name the members that let the user of `web` log in with this password."""
+def accepting_members(lab, password, user=""):
+    """Name the members that let a user, by default that of `web`, log in with this password."""
     context = ssl.create_default_context(cafile=client_file(lab, "ca.crt"))
     context.load_cert_chain(client_file(lab, "client.crt"), client_file(lab, "client.key"))
-    login = json.dumps({"name": client_file(lab, "username").read_text().strip(), "password": password})
+    name = user or client_file(lab, "username").read_text().strip()
+    login = json.dumps({"name": name, "password": password})
 
     def accepts(node):
         with closing(http.client.HTTPSConnection(node.address, 2379, timeout=20, context=context)) as etcd:
@@ -68,3 +69,15 @@ def test_the_old_member_keeps_running_and_gets_the_new_password(lab, in_inventor
     refused = drive.run(lab, "rotate-certs", "--passwords", "-y")
     assert refused.code == exit_codes.REFUSED, refused
     assert "n3 may still run etcd 3.4" in refused.err
+
+
+def test_etcdctl_sets_a_password_only_through_the_old_member(lab):
+    add = ("etcdctl", "-c", "user add alice:typed-by-hand")
+    refused = drive.run(lab, *add, "--node", "n1")
+    assert accepting_members(lab, password="", user="alice") == []
+    assert refused.code == exit_codes.REFUSED, refused
+
+    drive.must(lab, *add, "--node", "n3")
+    assert drive.run(lab, "etcdctl", "-c", "user passwd alice", "--node", "n2").code == exit_codes.REFUSED
+    assert accepting_members(lab, "typed-by-hand", user="alice") == ["n1", "n2", "n3"]
+    drive.must(lab, "etcdctl", "-c", "user add bob --no-password", "--node", "n1")
