@@ -9,6 +9,7 @@ from __future__ import annotations
 import pytest
 import yaml
 
+from etcdctl_remote.engine.rollout import canary
 from etcdctl_remote.lab.hosts import execute
 from tests.cluster import adopting, drive
 from tests.cluster.installers import INSTALLERS, installed_cluster
@@ -52,6 +53,9 @@ def test_a_unit_of_another_name_is_adopted_and_given_back_on_both_systems(lab3, 
         adopting.write_inventory(lab3)
         drive.must(lab3, "adopt", "-y")
         assert adopting.managers(lab3, installer) == ["ours"] * 3
+        # With the canary's keys in this backup, the next one would seem to have lost most of a small cluster's keys.
+        (backup,) = lab3.state.glob("backups/*.db")
+        assert canary.PREFIX.encode() not in backup.read_bytes()
 
         drive.must(lab3, "adopt", "--undo", "-y")
         assert adopting.managers(lab3, installer) == ["theirs"] * 3

@@ -174,7 +174,7 @@ class ConfirmedSession(Session):
         return replace(self, confirmed=replace(self.confirmed, announced=(*self.confirmed.announced, *kinds)))
 
     def without_canary(self) -> Self:
-        """Return the session for steps that must run before the canary can log in."""
+        """Return the session for steps that must run before the canary starts."""
         return replace(self, begin=lambda: None)
 
     def take_back(self, undo: Plan) -> None:

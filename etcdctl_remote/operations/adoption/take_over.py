@@ -58,7 +58,7 @@ from .read_hosts import RunningMembers, survey
 from .restarts import give_back_stage, take_over_stage
 from .running_etcd import RunningEtcd
 
-BACKUP_NOTE = "a backup with a test restore is taken before the first member restarts; it includes the canary's test keys"
+BACKUP_NOTE = "a backup with a test restore is taken before the first member restarts"
 OLD_INSTALLER_WARNING = (
     "never run the old playbook or installer on these hosts again: "
     "it would overwrite our unit and restart members"
@@ -96,10 +96,12 @@ def take_over(
     def adopt_members(session: ConfirmedSession) -> None:
         certificates.save(session, generation)
         session.certs.record_formed(generation, state)
-        if auth and generation.login:  # first, as our test client (the canary) logs in as that user
-            login.create(session.without_canary(), state, generation.login, root_login(root_password))
-        session.execute(Plan(adoption.title, tuple(_preparation(desired, state, running))))
-        backup(session)
+        # The canary starts after these steps: it needs the login, and its keys must stay out of the backup.
+        preparing = session.without_canary()
+        if auth and generation.login:
+            login.create(preparing, state, generation.login, root_login(root_password))
+        preparing.execute(Plan(adoption.title, tuple(_preparation(desired, state, running))))
+        backup(preparing)
         pending = _pending_nodes(desired, state)
         refuse_unstartable(session, desired, observe_adoption(session, desired), pending)
         for name, current in observe_in_turn(session, pending, desired):
