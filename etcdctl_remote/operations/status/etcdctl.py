@@ -46,30 +46,28 @@ def run_etcdctl(
     parses the words.
     """
     host = session.fleet.hosts[choose(session, node)]
-    _refuse_what_harms_3_4(session, host.name, words)
     program, *our_flags = argv(session.cluster, session.cluster.node(host.name))
     options = itertools.takewhile(lambda word: word != "--", words)  # after `--`, no word is a flag
     typed_flags = {word.split("=", 1)[0] for word in options if word.startswith("--")}
+    names_endpoints = "--endpoints" in typed_flags
+    possible_receivers = list(session.fleet.hosts) if names_endpoints else [host.name]
+    for name in possible_receivers:
+        _refuse_what_harms_3_4(session, name, words)
     default_flags = tuple(flag for flag in our_flags if flag.split("=", 1)[0] not in typed_flags)
     # Keep the command out of errors: its words may hold a password (--user root:…), or etcdctl may ask for one.
     secret = bool(typed_flags & {"--user", "--password"}) or next(_positional_words(words), "") == "user"
     # With "own", the script uses the running member's endpoint in place of the inventory's.
-    args = ("typed" if "--endpoints" in typed_flags else "own", program, *default_flags, *words)
+    whose = "typed" if names_endpoints else "own"
+    args = (whose, _describe_stopped(session, host.name), program, *default_flags, *words)
     command = Command(scripts.load("etcdctl/run"), args, about="etcdctl", secret=secret)
-    was_refused = False
+    return host.stream(command, stdin, out, err)
 
-    def forward_stderr(data: bytes) -> None:
-        nonlocal was_refused
-        was_refused = was_refused or b"connection refused" in data
-        err(data)
 
-    code = host.stream(command, stdin, out, forward_stderr)
-    other_nodes = [name for name in session.fleet.hosts if name != host.name]
-    if code and was_refused and other_nodes and not typed_flags & {"--endpoints", "--cluster"}:
-        err(
-            f"etcd on {host.name} does not respond (connection refused); try --node {' or '.join(other_nodes)}\n".encode()
-        )
-    return code
+def _describe_stopped(session: Session, node: str) -> str:
+    """Return the line that the host prints first if its member is stopped. Some commands of etcdctl have no timeout."""
+    others = " or ".join(name for name in session.fleet.hosts if name != node)
+    advice = f"try --node {others}" if others else "see `status`"
+    return f"etcd is not running on {node}, and etcdctl may wait for it; {advice}"
 
 
 def _refuse_what_harms_3_4(session: Session, node: str, words: Sequence[str]) -> None:
@@ -84,7 +82,7 @@ def _refuse_what_harms_3_4(session: Session, node: str, words: Sequence[str]) ->
         if versions.lowest == "3.4" and versions.own != "3.4":
             raise Refused(
                 f"{node} runs etcd {versions.own}, and a member of 3.4 would store an empty password; nothing was sent",
-                "finish the upgrade first, or choose a member of 3.4 with --node: `status` shows the versions",
+                "finish the upgrade first, or choose a member of 3.4 with --node alone: `status` shows the versions",
             )
 
 

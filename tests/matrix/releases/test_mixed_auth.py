@@ -69,6 +69,8 @@ def test_the_old_member_keeps_running_and_gets_the_new_password(lab, in_inventor
     refused = drive.run(lab, "rotate-certs", "--passwords", "-y")
     assert refused.code == exit_codes.REFUSED, refused
     assert "n3 may still run etcd 3.4" in refused.err
+    unanswered = drive.run(lab, "etcdctl", "-c", "get k --command-timeout=1s", "--node", "n3")
+    assert "etcd is not running on n3, and etcdctl may wait for it; try --node n1 or n2" in unanswered.err
 
 
 def test_etcdctl_sets_a_password_only_through_the_old_member(lab):
@@ -76,6 +78,10 @@ def test_etcdctl_sets_a_password_only_through_the_old_member(lab):
     refused = drive.run(lab, *add, "--node", "n1")
     assert accepting_members(lab, password="", user="alice") == []
     assert refused.code == exit_codes.REFUSED, refused
+
+    newer = f"--endpoints https://{lab.node('n1').address}:2379"
+    by_endpoint = drive.run(lab, "etcdctl", "-c", f"user add alice:typed-by-hand {newer}", "--node", "n3")
+    assert by_endpoint.code == exit_codes.REFUSED, by_endpoint
 
     drive.must(lab, *add, "--node", "n3")
     assert drive.run(lab, "etcdctl", "-c", "user passwd alice", "--node", "n2").code == exit_codes.REFUSED

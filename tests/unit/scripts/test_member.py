@@ -76,8 +76,8 @@ def test_etcdctl_uses_the_address_that_the_member_listens_on(
             f"--endpoints=https://{health_address}:1\n"
         )
         # `own`: the endpoint is from the inventory, and may be replaced. One that the operator typed stays.
-        assert host.run("etcdctl/run", "own", *words) == (0, f"--endpoints=https://{run_address}:1\n", "")
-        assert host.run("etcdctl/run", "typed", *words).stdout == "--endpoints=https://inventory:1\n"
+        assert host.run("etcdctl/run", "own", "", *words) == (0, f"--endpoints=https://{run_address}:1\n", "")
+        assert host.run("etcdctl/run", "typed", "", *words).stdout == "--endpoints=https://inventory:1\n"
 
 
 @runs("etcdctl/patiently")

@@ -20,7 +20,7 @@ from etcdctl_remote.errors import Unreachable, UsageError
 from etcdctl_remote.operations.status.etcdctl import choose, run_etcdctl, split, verb
 from etcdctl_remote.remote.host import Result
 from tests.shells import runs
-from tests.simulation.fake_hosts import CannedHost, LocalHost, cluster_spec, command_result, fake_session
+from tests.simulation.fake_hosts import CannedHost, LocalHost, cluster_spec, fake_session
 
 NO_ROUTE = Unreachable("n3: no route to host", "is it up?")
 
@@ -99,8 +99,8 @@ def test_the_users_flags_replace_ours(arguments: str, dropped: str) -> None:
     """etcdctl would use the last one anyway, or refuse both. Words after `--` are no flags."""
     host = CannedHost("n1")
     etcdctl(fake_session(host, spec=cluster_spec(size=1)), arguments)
-    # The script gets two arguments of its own, then our flags, then the user's words.
-    our_flags = host.asked[0].args[2 : -len(shlex.split(arguments))]
+    # The script gets three arguments of its own, then our flags, then the user's words.
+    our_flags = host.asked[0].args[3 : -len(shlex.split(arguments))]
     all_of_ours = {"--endpoints", "--cacert", "--cert", "--key"}
     assert {flag.split("=")[0] for flag in our_flags} == all_of_ours - set(dropped.split())
 
@@ -190,21 +190,29 @@ def test_the_journal_gets_the_first_word_only(arguments: str, noted: str) -> Non
     assert verb(arguments) == noted
 
 
+STOPPED = b"etcd is not running on n1, and etcdctl may wait for it; "
+
+
 @pytest.mark.parametrize(
-    ("arguments", "hint"),
+    ("arguments", "pid", "others", "warning"),
     [
-        ("get k", b"etcd on n1 does not respond (connection refused); try --node n2\n"),
-        ("--endpoints=https://10.0.0.9:2379 get k", b""),
-        ("endpoint health --cluster", b""),
+        ("user list", 0, ["n2", "n3"], STOPPED + b"try --node n2 or n3\n"),
+        ("user list", 0, [], STOPPED + b"see `status`\n"),
+        ("user list", 1, ["n2"], b""),
+        ("--endpoints=https://10.0.0.9:2379 user list", 0, ["n2"], b""),
     ],
 )
-def test_refused_connection_suggests_another_node_without_retrying(arguments: str, hint: bytes) -> None:
-    dial_error = b"dial tcp 10.0.0.1:2379: connect: connection refused\n"
-    down = CannedHost("n1", {"etcdctl": command_result(stderr=dial_error.decode(), exit=1)})
-    other = CannedHost("n2")
-    result = etcdctl(fake_session(down, other), arguments)
-    assert (result.exit, result.stderr) == (1, dial_error + hint)
-    assert not other.asked
+def test_a_stopped_member_is_named_before_etcdctl_waits_for_it(
+    echo_layout, tmp_path, arguments, pid, others, warning
+):
+    systemctl = tmp_path / "systemctl"
+    systemctl.write_text(f"#!/bin/sh\ncase $3 in MainPID) echo {pid} ;; LoadState) echo loaded ;; esac\n")
+    systemctl.chmod(0o755)
+    host = LocalHost("n1", path=f"{tmp_path}:/usr/bin:/bin")
+    other_hosts = [CannedHost(name) for name in others]
+    result = etcdctl(fake_session(host, *other_hosts, spec=cluster_spec(paths=echo_layout)), arguments)
+    assert (result.exit, result.stderr) == (7, warning + b"to-stderr\n")
+    assert not any(other.asked for other in other_hosts)
 
 
 def test_missing_etcdctl_exits_127_with_advice_to_deploy(tmp_path: Path) -> None:
