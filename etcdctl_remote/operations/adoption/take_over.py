@@ -82,12 +82,7 @@ def take_over(
     desired = DesiredState(cluster, generation)
     state = _with_old_members(session, observe_adoption(session, desired), running)
     inventory_checks.refuse_shared_config(desired, state)
-    without_etcdutl = {name: state.hosts[name] for name, etcd in running.items() if etcd.lacks_etcdutl}
-    if without_etcdutl:
-        archives = apply.acquire_archives(
-            session, cluster.version, ClusterState(without_etcdutl), consent.dry_run
-        )
-        desired = replace(desired, archives=archives)
+    desired = _with_archives(session, consent, desired, state, running)
     adoption = plan(desired, state, running)
     if not adoption:
         return _save_certificates(session, consent, generation) if generation.unsaved_changes else adoption
@@ -130,6 +125,17 @@ def _observe_adoptable(session: Session, root_password: Passphrase) -> tuple[Clu
     installation_checks.refuse(session.cluster, session.fleet, surveyed, unhealthy, begun)
     inventory_checks.refuse(session.cluster, state, surveyed.running)
     return state, surveyed.running
+
+
+def _with_archives(
+    session: Session, consent: Consent, desired: DesiredState, state: ClusterState, running: RunningMembers
+) -> DesiredState:
+    """Get the official release for the hosts whose old installation has no etcdutl."""
+    hosts = {name: state.hosts[name] for name, etcd in running.items() if etcd.lacks_etcdutl}
+    if not hosts:
+        return desired
+    archives = apply.acquire_archives(session, desired.cluster.version, ClusterState(hosts), consent.dry_run)
+    return replace(desired, archives=archives)
 
 
 def _save_certificates(session: Session, consent: Consent, generation: Generation) -> Plan:
