@@ -12,7 +12,7 @@ from datetime import UTC, datetime
 from string import ascii_uppercase
 
 from ...observed.data.copies import AFTER_LOSS, CopyHistory, CopyRanking, DataCopy
-from ...values.quantities import age, pluralize
+from ...values.quantities import age
 from ..terminal.tables import Cell, Table
 
 HEADINGS = ("COPY", "HISTORY", ">REVISION", ">AGE", "CONDITION", "")
@@ -30,7 +30,7 @@ def copies_table(ranking: CopyRanking) -> Table:
     if len(ranking.histories) > 1:
         after.append(Cell("Copies of different histories cannot be compared by their revisions.", "dim"))
     if hidden := len(ranking.copies) - len(rows):
-        after.append(Cell(f"Not shown: {pluralize(hidden, 'older backup')}.", "dim"))
+        after.append(Cell(f"Older copies that are not shown: {hidden}.", "dim"))
     return Table(HEADINGS, tuple(rows), after=tuple(after), optional=(">AGE",))
 
 

@@ -104,7 +104,8 @@ def split(arguments: str) -> tuple[str, ...]:
         raise UsageError("no etcdctl arguments were given", "for example: -c 'member list -w table'")
     if command := next((gated for gated in GATED if _means(words, gated)), ""):
         raise UsageError(
-            f"etcdctl's `{command}` would bypass the safety check and the lock; nothing was sent",
+            # No backticks: `defrag` would be completed as our task of that name.
+            f"etcdctl's {command!r} would bypass the safety check and the lock; nothing was sent",
             f"use the task `{GATED[command]}` instead. In an emergency, run `sudo {Layout().bin}/etcdctl.sh {command} …` "
             "on a node; it has no safety check (the script is in `paths.bin`)",
         )

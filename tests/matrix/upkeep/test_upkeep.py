@@ -125,7 +125,7 @@ def test_defrag_through_the_etcdctl_task_is_refused(upkeep: UpkeepCluster) -> No
     for words in ("defrag", "defrag --cluster"):
         done = drive.run(upkeep.lab, "etcdctl", "-c", words)
         assert done.code == exit_codes.USAGE
-        drive.assert_line(done, "`defrag` would bypass the safety check and the lock; nothing was sent")
+        drive.assert_line(done, "'defrag' would bypass the safety check and the lock; nothing was sent")
 
 
 def test_a_full_database_takes_writes_again(upkeep: UpkeepCluster) -> None:

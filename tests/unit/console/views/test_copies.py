@@ -27,7 +27,7 @@ def test_a_stale_member_is_shown_although_older_backups_are_not():
         ("b3", "", "30", ""),
         ("n1", "", "5", ""),
     ]
-    assert [cell.text for cell in table.after] == ["Not shown: 2 older backups."]
+    assert [cell.text for cell in table.after] == ["Older copies that are not shown: 2."]
 
 
 def test_no_copy_is_the_best_of_two_histories():

@@ -138,7 +138,7 @@ def test_etcdctl_commands_that_bypass_the_safety_check_are_refused(
 ) -> None:
     host = CannedHost("n1")
     with pytest.raises(
-        UsageError, match=f"`{subcommand}` would bypass the safety check and the lock"
+        UsageError, match=f"'{subcommand}' would bypass the safety check and the lock"
     ) as caught:
         etcdctl(fake_session(host), arguments)
     assert caught.value.hint.startswith(f"use the task `{task}` instead")
