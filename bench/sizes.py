@@ -5,11 +5,13 @@ from __future__ import annotations
 import os
 import shutil
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from etcdctl_remote.backups.programs import unpack_local_programs
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.session.cache import cache_dir
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
@@ -25,6 +27,9 @@ KEYS = {"100MB": 48_000, "310MB": 150_000, "1GiB": 520_000}
 WRITE_TIMEOUT = 5.0
 """Seconds after which a write has failed, as for etcdctl. It is not tried again."""
 TRAFFIC = "cat /sys/class/net/eth0/statistics/rx_bytes /sys/class/net/eth0/statistics/tx_bytes"
+SET_START_CHECK = f"""grep -q "InitialCorruptCheck=$1" {Layout.UNIT} &&
+sed -i "s/InitialCorruptCheck=$1/InitialCorruptCheck=$2/" {Layout.UNIT} && systemctl daemon-reload"""
+"""Changes that feature gate in the unit from $1 to $2."""
 
 
 def measure_sizes(bench: Bench, sizes: Sequence[str]) -> None:
@@ -62,7 +67,17 @@ class Database:
         programs = unpack_local_programs(floor.cluster.release, floor.cluster.version, cache_dir())
         if programs is None:
             raise Failed(f"this computer cannot run etcd {floor.cluster.version}")
-        self.measure("ssh restore", floor.restore(snapshot(keys, programs)))
+        with self._without_start_check():
+            self.measure("ssh restore", floor.restore(snapshot(keys, programs)))
+
+    @contextmanager
+    def _without_start_check(self) -> Iterator[None]:
+        """Turn off a check that only our unit has: members that start together would wait 14 s for each other's hashes."""
+        nodes = self.bench.watch.lab.nodes
+        each(nodes, lambda node: execute(node, SET_START_CHECK, "true", "false"))
+        yield
+        each(nodes, lambda node: execute(node, SET_START_CHECK, "false", "true"))
+        self.bench.watch.run(self.bench.floor.restart())
 
     def measure(self, task: str, argv: Sequence[str]) -> None:
         self._record(task, self._run(argv))
