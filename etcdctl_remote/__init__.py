@@ -5,4 +5,4 @@ try:
 except ImportError:
     raise SystemExit("etcdctl-remote needs Linux or macOS: on Windows, run it in WSL") from None
 
-__version__ = "0.7.0"
+__version__ = "0.8.0"

@@ -19,6 +19,7 @@ COMMITS = {
     "0.4.0": "0059769",
     "0.5.0": "2e40f9e",
     "0.6.0": "f1cff14",
+    "0.7.0": "9f6b3a3",
 }
 """The commit of each released version, oldest first."""
 ROOT = Path(__file__).parents[1]
