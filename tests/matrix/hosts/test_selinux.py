@@ -11,13 +11,12 @@ import pytest
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
-from tests import exit_codes, released
+from tests import exit_codes
 from tests.cluster import compatibility, drive
 from tests.cluster.status_queries import DATA, status_advice, wait_until
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-*_, LATEST = released.COMMITS  # our program's latest release
 UNIT = "/etc/systemd/system/etcd.service"
 SET_UP = "mkdir -p /etc/selinux; echo SELINUX=enforcing >/etc/selinux/config"
 # Prints the loaded unit's assertions. The second word is their number.
@@ -40,8 +39,8 @@ exec %s.real "$@"\\n' "$program" >"$program"; chmod 755 "$program"; touch -r "$p
 """
 
 
-# The fixture `former` installs this release of our program.
-@pytest.mark.parametrize("former", [LATEST], indirect=True)
+# The fixture `former` installs the last release of our program that ignored SELinux.
+@pytest.mark.parametrize("former", ["0.6.0"], indirect=True)
 def test_guard_moves_to_a_command_without_a_restart_and_still_protects(lab_factory, former):
     lab = lab_factory(version=compatibility.ETCD)
     first, second, third = lab.nodes
