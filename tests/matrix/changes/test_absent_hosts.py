@@ -159,7 +159,7 @@ def test_a_restore_is_finished_although_the_host_of_a_client_is_down(lab_factory
     assert drive.get(n1, "since") == ""
 
 
-@pytest.mark.parametrize("former", released.since("0.6.0"), indirect=True)
+@pytest.mark.parametrize("former", ["0.6.0"], indirect=True)  # later releases finish such a restore
 def test_a_restore_that_a_release_left_open_for_a_client_is_not_done_again(lab_factory, former):
     lab = lab_factory(nodes=2)
     host = declare_client_on_its_own_host(lab)
