@@ -45,7 +45,6 @@ def confirm_and_execute(
     `procedure` is for a task that does more than execute `plan`, such as signing first or verifying afterwards.
     The canary is a client that writes test keys during the plan. Pass `canary=False` if the cluster takes no writes anyway.
     """
-    consent.uphold_objection(plan)  # raises the plan's objection if nobody is there to overrule it
     refuse_unfinishable(session, plan, state)
     refuse_unreachable_peers(session, state, plan, dry_run=consent.dry_run)
     if consent.dry_run:

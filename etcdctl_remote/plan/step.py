@@ -11,7 +11,8 @@ from ..errors import Refused
 from ..observed.data.copies import CopyRanking
 from ..observed.state import ClusterState
 from ..remote.host import Host
-from ..values.codes import Coded, code_of
+from ..values.codes import code_of
+from ..values.dangers import Danger
 
 Gate = Callable[[ClusterState], str | None]
 """A condition on a fresh observation: None if it holds, else the reason why it does not."""
@@ -158,12 +159,12 @@ class Plan:
     incomplete: bool = False
     """Whether the task fails even if the plan succeeds: an observed host is left out, or a running member is
     unhealthy."""
-    dangers: tuple[Coded, ...] = ()
-    """What may be lost. A plan with dangers must be confirmed with the cluster's name: see `permit.dangers`."""
+    dangers: tuple[Danger, ...] = ()
+    """The harm that the plan does. It needs more than a yes: see `Consent.obtain`."""
     if_empty: str = ""
     """Why there is nothing to do, if the plan has no steps."""
     objection: Refused | None = None
-    """Why the operator should rather do something else first. If no one can be asked, the task raises it."""
+    """Why the operator should rather do something else first. It is the refusal of a script that lacks `--allow`."""
     limiting_flags: tuple[str, ...] = ()
     """Flags that keep a later run to this plan. Without them, a run that is confirmed in advance would do more."""
     copies: CopyRanking | None = None
@@ -175,7 +176,7 @@ class Plan:
     def with_notes(self, notes: Iterable[str]) -> Plan:
         return replace(self, notes=(*self.notes, *notes))
 
-    def with_dangers(self, dangers: Iterable[Coded]) -> Plan:
+    def with_dangers(self, dangers: Iterable[Danger]) -> Plan:
         """Return the plan with more dangers. JSON lists them among the notes too."""
         added = tuple(dangers)
         return replace(self.with_notes(added), dangers=(*self.dangers, *added))

@@ -195,7 +195,6 @@ def _with_auth_state(cluster: ClusterSpec, issuance: Issuance, path: Path, ui: U
     name="revoke all unexpired certificates issued under this name",
     serial="revoke the certificate with this hex serial, as `openssl x509 -noout -serial` prints it",
     crl="install revocation lists from the CA's owner or from a node; one file for each CA: ca.crl,peer-ca.crl",
-    confirm="the cluster's name; confirms revoking an unknown serial, or a restart that interrupts service",
 )
 def certs_revoke(
     context: Context, flags: ChangeFlags, name: str = "", serial: str = "", crl: str = ""

@@ -10,6 +10,7 @@ from pathlib import Path
 from invoke.context import Context
 
 from ..errors import Problem, UsageError
+from ..values.dangers import Circumstance
 from .collection import all_tasks
 from .help import topics
 from .runner.flags import choose_inventory, command, helps
@@ -25,6 +26,7 @@ _CHOICES = {  # the values of flags, by the flag's long name
     "kind": "apiserver prometheus patroni gateway",
     "ca-only": "client peer",
     "only": "server peer client",
+    "allow": " ".join(Circumstance),
 }
 _PATHS = (  # the flags that take a path
     "inventory",

@@ -146,6 +146,7 @@ def start(
     inventory: str = "",
     output: str = "text",
     confirm: str = "",
+    allow: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
     yes: bool = False,
     dry_run: bool = False,
 ) -> None:
@@ -159,7 +160,7 @@ def start(
     """
     from ..operations.deploy.start_stop import start as operation
 
-    flags = ChangeFlags(inventory, output, yes, dry_run, confirm)
+    flags = ChangeFlags(inventory, output, yes, dry_run, confirm, allow)
     run_and_report(START, operation, flags, "every started member is healthy")
 
 
@@ -169,6 +170,7 @@ def stop(
     inventory: str = "",
     output: str = "text",
     confirm: str = "",
+    allow: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
     yes: bool = False,
     dry_run: bool = False,
 ) -> None:
@@ -182,7 +184,7 @@ def stop(
     """
     from ..operations.deploy.start_stop import stop as operation
 
-    flags = ChangeFlags(inventory, output, yes, dry_run, confirm)
+    flags = ChangeFlags(inventory, output, yes, dry_run, confirm, allow)
     run_and_report(_STOP, operation, flags, "every member is stopped. Next: `start`")
 
 
@@ -270,6 +272,7 @@ def destroy(
     inventory: str = "",
     output: str = "text",
     confirm: str = "",
+    allow: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
     delete_data: bool = False,
     undo: bool = False,
     date: str = "",
@@ -286,7 +289,7 @@ def destroy(
 
     Example: `etcdctl-remote destroy`
     """
-    flags = ChangeFlags(inventory, output, yes, dry_run, confirm)
+    flags = ChangeFlags(inventory, output, yes, dry_run, confirm, allow)
     if (undo and delete_data) or (date and not undo):
         raise UsageError("--undo cannot be used with --delete-data, and --date needs --undo")
     if undo:

@@ -49,6 +49,7 @@ VALUE_NAMES = {
     "DIR": "wal etcd",
     "URL": "endpoint",
     "ARGS": "command",
+    "CODE": "allow",
     "BACKUP": "from",
 }
 """What a flag's value is called in the help, with the flags that use each name. Other flags use their own name."""

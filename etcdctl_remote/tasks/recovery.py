@@ -12,6 +12,7 @@ from invoke.context import Context
 from ..engine.session.cache import work_folder
 from ..engine.session.task_policy import rebuild_policy, upkeep_policy
 from ..errors import UsageError
+from ..values.dangers import parse_allowed
 from .runner.flags import choose_inventory, helps
 from .runner.running import ChangeFlags, changing, consent_on, run_and_report, screen, user_interface
 
@@ -213,7 +214,12 @@ def _choose_and_accept(flags: ChangeFlags, source: str, folder: Path, *, foreign
     # `accept` asks before it imports certificates of unproven origin. The title of that plan is the warning.
     consent = consent_on(out, yes=flags.yes, dry_run=flags.dry_run)
     consent = replace(
-        consent, show=show, cluster=cluster.name, inventory=cluster.source, confirm=flags.confirm
+        consent,
+        show=show,
+        cluster=cluster.name,
+        inventory=cluster.source,
+        confirm=flags.confirm,
+        allowed=parse_allowed(flags.allow),
     )
     out.note(accept(cluster, backup, consent))  # refuses an unfit backup, and may import its certificates
     return backup

@@ -40,8 +40,6 @@ CA_NAMES = ("client", "peer")
     fresh="with --ca: refuse to continue an earlier replacement, whose new CA a former colleague may have",
     pause_before_leaves="with --ca: pause when members trust both CAs, so you can give clients the new CA bundle",
     pause_before_drop="with --ca: pause before the old CA is dropped, so you can give clients new certificates",
-    confirm="the cluster's name; confirms a plan that interrupts service. With --ca, the task then also "
-    "continues when applications would be locked out",
 )
 def rotate_certs(
     context: Context,

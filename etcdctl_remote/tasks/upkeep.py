@@ -59,7 +59,6 @@ def defrag(
 @helps(
     revision="discard the history before this revision",
     older_than="discard the history older than this, for example 24h or 7d",
-    confirm="the cluster's name; confirms compacting a cluster that a kube-apiserver compacts",
 )
 def compact(context: Context, flags: ChangeFlags, revision: int = 0, older_than: str = "") -> None:
     """Discard the old history of keys.

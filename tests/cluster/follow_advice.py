@@ -64,7 +64,7 @@ LOCAL_PREFIXES = ("ssh-keygen -R ", "ssh ")
 PLACEHOLDER = re.compile(r"\b(?!INPUT|OUTPUT|ACCEPT|CONT)[A-Z]{2,}\b")
 LIMIT = 3
 """How many advised commands a repair may take."""
-_HOW_TO_CONFIRM = re.compile(r"to confirm, give (--confirm \S+(?: --[a-z-]+)*)")
+_HOW_TO_CONFIRM = re.compile(r"to confirm, give (--confirm \S+(?: --allow \S+| --[a-z-]+)*)")
 
 
 @dataclass(frozen=True)
@@ -175,7 +175,9 @@ def _run(transcript: Transcript, command: Command) -> list[str]:
 
 def run_and_confirm(lab: Lab, *words: str, env: Mapping[str, str] | None = None) -> drive.Done:
     """Run an advised task, and agree to the plan that it shows."""
-    assert "--confirm" not in words, f"the advice answers its own question: {shlex.join(words)}"
+    assert {"--confirm", "--allow"}.isdisjoint(words), (
+        f"the advice answers its own question: {shlex.join(words)}"
+    )
     asks = any(flag.name == "yes" for flag in namespace[words[0]].get_arguments())
     agreeing = [*words, "-y"] if asks else words
     done = drive.run(lab, *agreeing, env=env)

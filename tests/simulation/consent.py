@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from etcdctl_remote import errors
 from etcdctl_remote.engine.session.consent import Consent
 from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.values.dangers import parse_allowed
 
 
 class NoTerminal:
@@ -35,5 +36,9 @@ class Person:
         return self.agrees
 
 
-def unattended_consent(shown: list[Plan], *, dry_run: bool = False, confirm: str = "") -> Consent:
-    return Consent(shown.append, NoTerminal(), yes=True, dry_run=dry_run, cluster="demo", confirm=confirm)
+def unattended_consent(
+    shown: list[Plan], *, dry_run: bool = False, confirm: str = "", allow: str = ""
+) -> Consent:
+    """`allow` has the codes of `--allow`, with spaces between them."""
+    consent = Consent(shown.append, NoTerminal(), yes=True, dry_run=dry_run, cluster="demo")
+    return replace(consent, confirm=confirm, allowed=parse_allowed(allow.split()))

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from ...plan.permit import dangers, risks
 from ...plan.step import Detail, LossNote, PlainLines, Plan, Stage, Step, as_shown
 from ...values.codes import code_of
+from ...values.dangers import Purpose, allow_flags, circumstances
 from ...values.quantities import pluralize
 from ..terminal.clean import clean, one_line
 from ..terminal.lines import wrap_line
@@ -42,6 +43,8 @@ class PlanView:
     diffs: bool = True
     explains_confirm: bool = False
     """Whether to say how a dangerous plan is confirmed. Only a dry run without --confirm needs that."""
+    lists_codes: bool = False
+    """Whether to name the codes that a script must allow, as a dry run does."""
 
     def text(self, paint: Paint = plain, width: int | None = None) -> str:
         """Render the plan, with warnings of what can be lost at the end.
@@ -66,6 +69,8 @@ class PlanView:
         notes = _plain_notes(self.plan)
         if self.explains_confirm and dangers(self.plan):
             notes.append(HOW_TO_CONFIRM)
+        if self.lists_codes and (codes := circumstances(self.plan.dangers)):
+            notes.append(f"without a terminal, this plan needs {allow_flags(codes)}")
         # A `Detail` is a note that no decision depends on.
         visible_notes = [note for note in notes if not (brief and isinstance(note, Detail))]
         yield from (paint(f"note: {one_line(note)}", "yellow") for note in visible_notes)
@@ -139,12 +144,14 @@ def _first_lines(lines: list[str]) -> str:
 def losses(plan: Plan) -> list[str]:
     """List the warnings, each once: the severe risks, the notes on what can be lost, and last the plan's own dangers."""
     severe = [risk.value for risk in risks(plan) if risk.severe]
-    if any(code_of(danger) == "destroys" for danger in plan.dangers):  # that danger already names the outage
+    if any(
+        danger.code is Purpose.DESTROYS for danger in plan.dangers
+    ):  # that danger already names the outage
         severe = [risk for risk in severe if code_of(risk) != "outage"]
     notes = [note for note in plan.notes if isinstance(note, LossNote)]
     # A note that `restates` a danger in other words is shown in that danger's place.
     standalone = [note for note in notes if note.restates not in dangers(plan)]
-    destruction_last = sorted(plan.dangers, key=lambda danger: code_of(danger) == "destroys")
+    destruction_last = sorted(plan.dangers, key=lambda danger: danger.code is Purpose.DESTROYS)
     lines: list[str] = []
     for loss in (*severe, *standalone, *destruction_last):
         if restatements := [note for note in notes if note.restates == loss]:
@@ -189,6 +196,7 @@ def document(plan: Plan) -> dict[str, object]:
         "dangers": list(dangers(plan)),
         "danger_codes": [danger.code for danger in dangers(plan)],
         "confirm": bool(dangers(plan)),
+        "allow": list(circumstances(plan.dangers)),
         "stages": stages,
     }
     if plan.copies:

@@ -3,13 +3,13 @@
 Only this module names `--confirm` in a message, and only below a plan when there is no terminal to ask at. Advice with
 that flag would be typed as printed, and answer the question before anyone has read the plan.
 
-A danger that the operator can avoid, such as a locked-out client, carries an `objection`. A person can overrule it at
-the question. Without a terminal, it is the task's refusal.
+A person accepts the dangers that the plan shows, by typing the cluster's name. A script accepts only those that its
+author could know: see `values/dangers.py`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
@@ -18,6 +18,8 @@ from ...errors import NoTerminal, Refused, UsageError
 from ...observed.state import clock
 from ...plan.permit import dangers
 from ...plan.step import Plan, as_shown
+from ...values.codes import Coded
+from ...values.dangers import Circumstance, Danger, allow_flags, circumstances
 
 STALE = 300.0
 """Seconds after which a plan is too old to confirm. Long enough to read one; gates observe again in any case."""
@@ -49,6 +51,8 @@ class Consent:
     """The inventory's path, for messages."""
     confirm: str = ""
     """What was given as --confirm."""
+    allowed: frozenset[Circumstance] = frozenset()
+    """What was given as --allow."""
     refuse_edited_inventory: Callable[[], None] = lambda: None
     clock: Callable[[], float] = clock
     """Also counts the time that the laptop sleeps."""
@@ -59,7 +63,7 @@ class Consent:
         """Show the plan and ask. Return True after a yes, and False in a dry run. Raise Declined after a no.
 
         A plan with dangers requires the cluster's name; --yes is never enough. For any other plan, the name
-        counts as a yes too.
+        counts as a yes too. A danger from circumstances needs the typed name, or its code beside --confirm.
         """
         if self.dry_run:
             return False
@@ -67,21 +71,37 @@ class Consent:
         self.show(plan)
         if self.confirm:
             self._refuse_other_name()
-        elif dangers(plan):
+        unexpected = self._unexpected_dangers(plan)
+        if unexpected and not self.asker.present:
+            raise self._refusal(plan, unexpected)
+        if unexpected or (dangers(plan) and not self.confirm):
             self._ask(lambda: self._has_typed_name(plan))
-        elif not self.yes:
+        elif not (self.yes or self.confirm):
             question = "Run this plan?" if plan else "Continue as the notes describe?"
             self._ask(lambda: self.asker.confirm(question))
         return True
 
-    def uphold_objection(self, plan: Plan) -> None:
-        """Show the plan and raise its objection (a reason to do something else), unless an operator can overrule it."""
-        objection = plan.objection
-        if objection is None or self.confirm or self.asker.present:
-            return
-        self.show(self.extend(plan))
-        objection.hint += f". Otherwise, {self._how_to_confirm(plan)}"
-        raise objection
+    def accepts(self, code: Circumstance) -> bool:
+        """Whether the command line has accepted all dangers with this code in advance."""
+        return bool(self.confirm) and code in self.allowed
+
+    def _unexpected_dangers(self, plan: Plan) -> list[Danger]:
+        """List the dangers from circumstances that --allow does not name."""
+        lacking = set(circumstances(plan.dangers)) - self.allowed
+        return [danger for danger in dict.fromkeys(plan.dangers) if danger.code in lacking]
+
+    def _refusal(self, plan: Plan, unexpected: Sequence[Danger]) -> Refused:
+        """Return the refusal of a script. If the plan knows a safe way, that comes first."""
+        if objection := plan.objection:
+            objection.hint += f". Otherwise, {self._how_to_confirm(plan)}"
+            return objection
+        lines = (
+            "this plan would do harm that the command line does not allow; nothing was changed",
+            *(f"{danger.code}: {danger}" for danger in unexpected),
+        )
+        hint = f"remove the cause, or accept that harm: {self._how_to_confirm(plan)}"
+        danger, *_ = unexpected
+        return Refused(Coded(danger.code, "\n".join(lines)), hint)
 
     def _has_typed_name(self, plan: Plan) -> bool:
         try:
@@ -91,7 +111,8 @@ class Consent:
             raise
 
     def _how_to_confirm(self, plan: Plan) -> str:
-        flags = " ".join((f"--confirm {self.cluster}", *plan.limiting_flags))
+        allow = allow_flags(circumstances(plan.dangers))
+        flags = " ".join(filter(None, (f"--confirm {self.cluster}", allow, *plan.limiting_flags)))
         return f"to confirm, give {flags} (--yes is not enough)"
 
     def _refuse_other_name(self) -> None:

@@ -10,7 +10,7 @@ from ...desired.layout import Layout
 from ...engine.rollout.desired_state import DesiredState
 from ...pki.generation import Generation
 from ...pki.shared_secrets import USER
-from ...values.codes import Coded
+from ...values.dangers import Circumstance, Danger
 from ..patroni.patroni import PAUSE_FOR_3_4
 from .read_hosts import RunningMembers
 from .running_etcd import RunningEtcd
@@ -38,7 +38,7 @@ def findings(cluster: ClusterSpec, running: RunningMembers) -> Iterator[str]:
     )
 
 
-def dangers(running: RunningMembers) -> tuple[Coded, ...]:
+def dangers(running: RunningMembers) -> tuple[Danger, ...]:
     """Warn of a configuration manager, such as Puppet, that may put the old unit back."""
     lines_by_host = {
         name: [
@@ -48,7 +48,7 @@ def dangers(running: RunningMembers) -> tuple[Coded, ...]:
         for name, etcd in running.items()
         if etcd.config_managers
     }
-    return tuple(Coded("other-manager", line) for line in _by_hosts(lines_by_host))
+    return tuple(Danger(Circumstance.OTHER_MANAGER, line) for line in _by_hosts(lines_by_host))
 
 
 def _by_hosts(lines_by_host: Mapping[str, Iterable[str]]) -> Iterator[str]:

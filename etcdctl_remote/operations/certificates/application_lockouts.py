@@ -3,7 +3,7 @@
 A replacement has three states, each a `Generation` of the store: TRUST_BOTH, NEW_LEAVES, TRUST_NEW. The second needs the
 new CA in every application's CA file. The third needs a certificate of the new CA for each. The store's *register* lists
 the applications and their files. A run stops before a state that would lock one out. The next run shows that as a
-danger, and `--confirm CLUSTER` accepts all lockouts in advance. After `certs.restore --from-hosts` the register is lost,
+danger, and `--allow locks-out` accepts all lockouts in advance. After `certs.restore --from-hosts` the register is lost,
 so the operator has to confirm both the second and the third state.
 """
 
@@ -23,7 +23,7 @@ from ...pki.clients.bundle import CA
 from ...pki.clients.delivery import Holder, holders
 from ...pki.clients.issued import read_register
 from ...pki.generation import Generation, State
-from ...values.codes import Coded
+from ...values.dangers import Circumstance, Danger, allow_flags
 
 RELOAD_HINTS = {
     "apiserver": "kube-apiserver reads ca.crt only at startup, so restart one instance at a time",
@@ -49,12 +49,15 @@ class Lockout:
         """What to do after a run that has stopped here."""
         return (
             f"{self.advice}. Then continue with `rotate-certs --ca`. "
-            "If that may still lock out an application, it asks for the cluster's name"
+            "If that may still lock out an application, it asks for the cluster's name; "
+            f"a script also needs {allow_flags([Circumstance.LOCKS_OUT])}"
         )
 
     @property
-    def dangers(self) -> tuple[Coded, ...]:
-        return tuple(Coded("locks-out", f"will be locked out: {name}") for name in self.applications)
+    def dangers(self) -> tuple[Danger, ...]:
+        return tuple(
+            Danger(Circumstance.LOCKS_OUT, f"will be locked out: {name}") for name in self.applications
+        )
 
     def message(self, current: Generation) -> str:
         """Say that the replacement stays in the state `current` because of these applications."""
@@ -71,7 +74,7 @@ class Transition:
     states: tuple[Generation, ...]
     stops_early: bool
     """Whether the run ends earlier than was asked for, because the next state would cut off an application."""
-    left_behind: tuple[Coded, ...]
+    left_behind: tuple[Danger, ...]
     """A danger for each application that the run cuts off. The operator must confirm with the cluster's name."""
     notes: tuple[str, ...]
 
@@ -80,7 +83,7 @@ class Transition:
 class Applications:
     store: Path  # the folder of the certificate store, which has the register
     now: datetime
-    overruled: bool  # whether `--confirm` was given: then no application is waited for
+    overruled: bool  # whether lockouts were allowed in advance: then no application is waited for
     colleague_left: bool = False
     """Whether the replacement is to lock out someone who had the store. Any certificate in it may be theirs."""
     accepted: tuple[str, ...] = ()
@@ -96,7 +99,7 @@ class Applications:
         The run stops before the first state that would cut off an application, unless that is accepted.
         """
         states = [requested[0]]
-        left_behind: list[Coded] = []
+        left_behind: list[Danger] = []
         for current, following in pairwise(requested):
             if self.blocking_lockout(current):
                 break

@@ -40,6 +40,7 @@ from ...pki.renewal import renew_leaves
 from ...pki.rotation import Which
 from ...plan.step import Detail, LossNote, Plan, Stage
 from ...values.codes import Coded
+from ...values.dangers import Circumstance
 from ..auth import node_users
 from ..clients import ca_replacement
 from . import expired_ca
@@ -87,7 +88,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     applications = Applications(
         session.certs.store().root,
         now,
-        overruled=bool(consent.confirm),
+        overruled=consent.accepts(Circumstance.LOCKS_OUT),
         colleague_left=task.fresh or removed_recipient_has_access(session),
     )
     requested = _cut_at_pause(task.pause, _remaining_states(desired, task.which, now))

@@ -30,7 +30,7 @@ from ...pki.crl import Revocations, ToRevoke
 from ...pki.generation import Generation
 from ...pki.keyring import Sealed
 from ...plan.step import Plan
-from ...values.codes import Coded
+from ...values.dangers import Circumstance, Danger
 from ..clients import endpoint_change
 from .revocation_check import verify_revocation
 from .revocation_targets import RevokeOptions, build_revocations, find_targets, with_listed_ports
@@ -155,7 +155,7 @@ def _client_warnings(desired: DesiredState, targets: Sequence[ToRevoke]) -> Iter
 
 def _unknown_serial_dangers(
     desired: DesiredState, state: ClusterState, targets: Sequence[ToRevoke]
-) -> tuple[Coded, ...]:
+) -> tuple[Danger, ...]:
     """Warn of a serial that neither the store nor a node knows."""
     on_nodes = {
         serial
@@ -164,7 +164,7 @@ def _unknown_serial_dangers(
         for serial in switch_certificates.revoked_on_host(desired, host, file)
     }
     unknown = [target for target in targets if not target.known and target.revoked.serial not in on_nodes]
-    return (Coded("unknown-serial", UNKNOWN),) if unknown else ()
+    return (Danger(Circumstance.UNKNOWN_SERIAL, UNKNOWN),) if unknown else ()
 
 
 def _is_newly_refused(desired: DesiredState, state: ClusterState, serial: str) -> bool:

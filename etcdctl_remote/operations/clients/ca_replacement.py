@@ -9,7 +9,7 @@ from ...errors import Failed
 from ...pki import rotation
 from ...pki.generation import Generation, State
 from ...plan.step import Plan
-from ...values.codes import Coded
+from ...values.dangers import Circumstance, Danger
 from .deliver import STEPS, deliver
 
 
@@ -32,7 +32,7 @@ def notes(cluster: ClusterSpec, first: Generation) -> Plan:
         plan = plan.with_notes([note])
     danger = "has no `reload`, and reads its CAs only when it starts: it will be locked out"
     return plan.with_dangers(
-        Coded("locks-out", f"{client.name} {danger}")
+        Danger(Circumstance.LOCKS_OUT, f"{client.name} {danger}")
         for client in without_reload
         if client.kind == "apiserver"
     )

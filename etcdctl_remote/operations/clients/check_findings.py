@@ -39,7 +39,7 @@ def _recorded_keys(session: Session) -> Iterator[Finding]:
 
 
 def _old_patroni(session: Session) -> Iterator[Finding]:
-    """Report each Patroni that would fail with auth. This is only a warning: a deploy goes on with `--confirm`."""
+    """Report each Patroni that would fail with auth. This is only a warning: a deploy goes on if that danger is accepted."""
     cluster = session.cluster
     if not cluster.auth:
         return

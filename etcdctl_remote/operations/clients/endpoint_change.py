@@ -34,7 +34,7 @@ from ...plan.step import Fact, LossNote, Plan, Stage
 from ...plan.steps.membership import MoveMember, RemoveMember
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
 from ...plan.steps.restore import SwapData
-from ...values.codes import Coded
+from ...values.dangers import Circumstance, Danger
 from ..patroni import patroni
 from . import state
 from .deliver import STEPS, deliver
@@ -99,7 +99,7 @@ class EndpointChange(Part):
             return Plan("", notes=(Fact(wait),) if seconds else ())
         else:
             why = _NONE_STAYS
-        danger = Coded("locks-out", f"{why}. {RESTART}")
+        danger = Danger(Circumstance.LOCKS_OUT, f"{why}. {RESTART}")
         if seconds or any(client.kind == "patroni" for client in session.cluster.clients):
             return Plan("").with_dangers([danger])
         if patroni.serving_members(session):  # etcd serves, and has no keys of a running Patroni
@@ -178,7 +178,7 @@ def _delivered_host_ports(delivered: Delivered) -> set[str]:
     return _host_ports(delivered.texts[ENDPOINTS].decode("latin-1").strip().split(","))
 
 
-def _reload_dangers(session: Session, staying: Iterable[str]) -> Iterator[Coded]:
+def _reload_dangers(session: Session, staying: Iterable[str]) -> Iterator[Danger]:
     """Warn of each client that knows no staying endpoint and has no `reload`.
 
     Prometheus needs no reload because it watches its files, and Patroni because it reads the member list.
@@ -187,12 +187,12 @@ def _reload_dangers(session: Session, staying: Iterable[str]) -> Iterator[Coded]
     for client in session.cluster.clients:
         if client.name in stranded and not client.reload and client.kind not in ("patroni", "prometheus"):
             text = "knows no endpoint that stays, and has no `reload`: it is locked out until it reads its new files"
-            yield Coded("locks-out", f"{client.name} {text}")
+            yield Danger(Circumstance.LOCKS_OUT, f"{client.name} {text}")
 
 
 def _rebuild_dangers(
     session: Session, before: Mapping[str, str], after: Mapping[str, str]
-) -> Iterator[Coded]:
+) -> Iterator[Danger]:
     """Warn if a rebuild keeps no endpoint that the clients know.
 
     If the hosts are blank, `before` is empty. The old addresses are then taken from the nodes' certificates in the store.
@@ -204,7 +204,7 @@ def _rebuild_dangers(
     else:
         any_stays = bool(certified & {urlsplit(url).hostname for url in after.values()})
     if not any_stays or _stranded_places(session, after.values()):
-        yield Coded("locks-out", f"{_NONE_STAYS}. {RESTART}")
+        yield Danger(Circumstance.LOCKS_OUT, f"{_NONE_STAYS}. {RESTART}")
 
 
 def _deliver_first(session: ConfirmedSession, state: ClusterState, name: str) -> None:

@@ -20,7 +20,7 @@ from ...observed.member.ports import ports_of
 from ...plan.step import Fact, LossNote, Plan
 from ...remote.host import Host
 from ...values import untrusted
-from ...values.codes import Coded
+from ...values.dangers import Circumstance, Danger
 from ..auth.changes import ROOT
 from .desired import DesiredClients
 from .planner import Deliveries
@@ -89,7 +89,7 @@ def _lost_access(desired: DesiredClients, accounts: Accounts) -> Iterator[str]:
             yield LossNote(untrusted.line(f"the client {client} LOSES its access to {', '.join(lost)}"))
 
 
-def dangers(desired: DesiredClients, observed: ClientState) -> Iterator[Coded]:
+def dangers(desired: DesiredClients, observed: ClientState) -> Iterator[Danger]:
     """Warn of a password that ends without a reload, and of a client whose name is an existing user of someone else."""
     accounts = observed.accounts
     yield from _unknown_clients(desired, accounts)
@@ -104,16 +104,20 @@ def dangers(desired: DesiredClients, observed: ClientState) -> Iterator[Coded]:
         # A client that now logs in by certificate loses its password too, unless a restore has only brought that back.
         login_ends |= desired.retired_logins.get(client.name) in accounts.logins and not desired.data_replaced
         if login_ends and accounts.enabled and not client.reload:
-            yield Coded(
-                "locks-out", f"{client.name} has no `reload`: it is locked out until it reads its new login"
+            yield Danger(
+                Circumstance.LOCKS_OUT,
+                f"{client.name} has no `reload`: it is locked out until it reads its new login",
             )
         # `MARK` is the role that marks the users that we created.
         if account.user in accounts.users and not accounts.users[account.user] & {MARK, account.role}:
             text = f"etcdctl-remote did not create the user {account.user}, but would give it the role {account.role}"
-            yield Coded("existing-user", f"{text}; if that is another application's user, rename the client")
+            yield Danger(
+                Circumstance.EXISTING_USER,
+                f"{text}; if that is another application's user, rename the client",
+            )
 
 
-def _unknown_clients(desired: DesiredClients, accounts: Accounts) -> Iterator[Coded]:
+def _unknown_clients(desired: DesiredClients, accounts: Accounts) -> Iterator[Danger]:
     """Warn before deleting the user of a client that neither the inventory nor the store knows: a colleague may need it."""
     if not (desired.auth and accounts.enabled):
         return
@@ -124,7 +128,7 @@ def _unknown_clients(desired: DesiredClients, accounts: Accounts) -> Iterator[Co
             text = (
                 f"the client {untrusted.line(name)} loses its access, but this certificate store never had it"
             )
-            yield Coded("inventory-outdated", f"{text}: another folder may have added it")
+            yield Danger(Circumstance.REVERTS_ACCESS, f"{text}: another folder may have added it")
 
 
 def auth_lockouts(
@@ -151,7 +155,9 @@ def auth_lockouts(
             plan = plan.with_notes([note])
         else:
             why = "; ".join(reasons) or _why_unknown(desired)
-            danger = Coded("locks-out", f"{address} is connected, and auth may shut it out: {why}")
+            danger = Danger(
+                Circumstance.LOCKS_OUT, f"{address} is connected, and auth may shut it out: {why}"
+            )
             plan = plan.with_dangers([danger])
     return plan
 

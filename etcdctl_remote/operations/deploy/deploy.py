@@ -26,6 +26,7 @@ from ...local.background import start_in_background
 from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...preflight.packages import package_warnings
+from ...values.dangers import Circumstance
 from . import enable_tls
 from .former_backups import backups_note
 from .other_units import naming_other_units
@@ -95,7 +96,7 @@ def _check_and_confirm(
         return plan
     with naming_other_units(session, state):
         apply.check(session, desired, state, plan)
-    if not consent.confirm:  # watching for clients on http takes seconds, and `--confirm` accepts them
+    if not consent.accepts(Circumstance.PLAIN_CLIENTS):  # watching for them takes seconds
         plan = enable_tls.with_plain_clients(plan, session, desired, state)
     confirm_and_execute(session, consent, plan, state, procedure)
     return plan

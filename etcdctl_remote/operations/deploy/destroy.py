@@ -27,7 +27,7 @@ from ...observed.state import ClusterState, Data, HostState
 from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.step import LossNote, Plan, Stage
-from ...values.codes import Coded
+from ...values.dangers import Danger, Purpose
 from .past_destroys import half_moved
 from .unlisted_members import refuse_unlisted, unlisted_members, with_unlisted
 
@@ -75,9 +75,11 @@ def destroy(session: Session, consent: Consent, *, delete_data: bool, outdated: 
 
 def _with_dangers(cluster: ClusterSpec, destroy_plan: Plan, *, delete_data: bool) -> Plan:
     """Add the dangers that make the plan ask for the cluster's name. The deletion comes last, just above the question."""
-    dangers = [Coded("destroys", f"this permanently stops {cluster.name} and removes it from all its hosts")]
+    dangers = [
+        Danger(Purpose.DESTROYS, f"this permanently stops {cluster.name} and removes it from all its hosts")
+    ]
     if delete_data and destroy_plan.stages:
-        dangers.append(Coded("destroys", DATA_DELETED))
+        dangers.append(Danger(Purpose.DESTROYS, DATA_DELETED))
     return replace(destroy_plan, dangers=tuple(dangers))
 
 

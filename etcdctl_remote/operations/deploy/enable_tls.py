@@ -25,6 +25,7 @@ from ...observed.state import ClusterState
 from ...plan.step import LossNote, Plan
 from ...remote.host import Host
 from ...values.codes import Coded
+from ...values.dangers import Circumstance, Danger
 
 
 def moves_peers(desired: DesiredState, state: ClusterState) -> bool:
@@ -72,7 +73,9 @@ def with_notes(plan: Plan, desired: DesiredState, state: ClusterState) -> Plan:
         effect = "serve http to all that reach it"
         if new_mode == "off":
             effect = "serve only http, so clients with https are locked out"
-        danger = Coded("no-tls", f"`tls.clients: {new_mode}` is a step back: the client port will {effect}")
+        danger = Danger(
+            Circumstance.NO_TLS, f"`tls.clients: {new_mode}` is a step back: the client port will {effect}"
+        )
         return plan.with_dangers([danger])
     if members_ending_http(desired, state):
         note = LossNote("the client port stops serving http: clients without TLS are locked out")
@@ -111,7 +114,7 @@ def with_plain_clients(plan: Plan, session: Session, desired: DesiredState, stat
         clients_by_member,
     )
     dangers = (
-        Coded("plain-clients", f"will be locked out of {name}: {clients}")
+        Danger(Circumstance.PLAIN_CLIENTS, f"will be locked out of {name}: {clients}")
         for name, clients in clients_by_member.items()
     )
     return plan.with_dangers(dangers).with_objection(objection)

@@ -35,7 +35,8 @@ from ...plan import conditions
 from ...plan.quorum_gate import Risk
 from ...plan.step import LossNote, Plan, Stage
 from ...plan.unsafe_starts import hosts_to_start
-from ...values.codes import Coded, code_of
+from ...values.codes import code_of
+from ...values.dangers import Circumstance, Danger
 from ..backups.copy_survey import rank_if_in_doubt
 from ..backups.newer_records import newer_records
 from .empty_members import advise_empty, describe_empty, find_empty_beside_restored
@@ -49,8 +50,8 @@ UP_STATES = ("active", "activating")
 BY_HAND = "To stop anyway, run `sudo systemctl stop etcd` on each host"
 DEADLINE = 300.0
 """Seconds for all members to serve again: large databases take their time to load."""
-NEW_CLUSTER = Coded(
-    "loses-writes",
+NEW_CLUSTER = Danger(
+    Circumstance.STARTS_EMPTY,
     "the members start as a new, empty cluster. If it ever had data, do not confirm: see `status`",
 )
 

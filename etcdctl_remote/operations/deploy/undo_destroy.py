@@ -33,7 +33,7 @@ from ...plan.permit import dangers
 from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.data import ASIDE, MoveBack
 from ...plan.steps.node import WriteFiles
-from ...values.codes import Coded
+from ...values.dangers import Circumstance, Danger
 from ..backups.host_copies import read_folders_of, recency
 from ..patroni import old_keys
 from ..patroni.rebuild_pause import changed_leaders, stale_leaders
@@ -142,7 +142,7 @@ def _check_old_keys(session: Session, candidates: list[PastDestroy], chosen: Pas
             f"if the data of {chosen.date} is moved back as it is, {harm}; nothing was changed",
             f"a restore keeps the primary: run `restore --from {_name_copy(session, chosen)}`",
         )
-    return warnings.with_dangers(Coded("loses-writes", line) for line in stale_leaders(old))
+    return warnings.with_dangers(Danger(Circumstance.STALE_LEADER, line) for line in stale_leaders(old))
 
 
 def _name_copy(session: Session, destroyed: PastDestroy) -> str:

@@ -24,7 +24,7 @@ from ...observed.diagnosis.best_copy import command_for
 from ...observed.diagnosis.data_loss import readdressed_nodes
 from ...observed.state import ClusterState, Data, quorum
 from ...plan.step import Plan, Stage
-from ...values.codes import Coded
+from ...values.dangers import Danger, Purpose
 from ..backups.best_member import agreeing_log, choose_member, newer_backup, refuse_older
 from ..backups.copy_survey import CopySurvey
 from ..backups.damaged_members import SalvageRequest
@@ -72,7 +72,7 @@ def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
         interrupted_run=earlier,
     )
     task_plan = plan(job, choice, NOTHING_LOST)
-    recreated = Coded("rebuilds", "the members are recreated at their new addresses")
+    recreated = Danger(Purpose.REBUILDS, "the members are recreated at their new addresses")
     _loss_of_writes, *other_dangers = task_plan.dangers  # a recovery's first danger does not apply
     task_plan = replace(task_plan, dangers=(recreated, *other_dangers))
     procedure = partial(copy_and_switch, recovery=task_plan, job=job, choice=choice)

@@ -23,7 +23,7 @@ from ...observed.state import ClusterState, Data
 from ...plan.permit import planned_permit
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Fact, Gate, LossNote, Plan
-from ...values.codes import Coded
+from ...values.dangers import Danger, Purpose
 from ..compare.refusals import refuse_different
 from . import leave
 from .leave import Leaver
@@ -68,11 +68,12 @@ def plan(leaver: Leaver, state: ClusterState) -> Plan:
     return Plan(title, stages, notes).with_dangers(_dangers(state, node))
 
 
-def _dangers(state: ClusterState, node: str) -> Iterator[Coded]:
+def _dangers(state: ClusterState, node: str) -> Iterator[Danger]:
     if node in state.hosts and state.hosts[node].data is Data.MEMBER:
         start = state.installed[node].runner.advise_start(node)
-        yield Coded(
-            "not-running", f"{node} still has its data, and may only be stopped. To keep it instead: {start}"
+        yield Danger(
+            Purpose.NOT_RUNNING,
+            f"{node} still has its data, and may only be stopped. To keep it instead: {start}",
         )
 
 

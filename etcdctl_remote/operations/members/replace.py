@@ -38,7 +38,7 @@ from ...plan.quorum_gate import Act, judge
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Plan, Stage
 from ...plan.steps.install import InstallRelease, UnpackPackage
-from ...values.codes import with_code
+from ...values.dangers import Circumstance, Danger, Purpose
 from ..compare.refusals import refuse_different
 from . import leave, new_hosts, replaced_member
 from .hosts.choice import observe_hosts
@@ -173,7 +173,7 @@ def plan(hosts: MemberHosts, state: ClusterState, change: Replacement) -> Plan:
     if not _joins_first(change, state):
         stages = [*hosts.trial_stages(state, change), *_release_first(stages)]
     by_whom = "" if change.same_host else f" by {new.name}"
-    dangers = (*with_code("healthy-voter", _dangers(change, state)), *hosts.dangers(state, change))
+    dangers = (*_dangers(change, state), *hosts.dangers(state, change))
     notes = (*cluster.warnings, *_notes(change, state), *dangers)
     return Plan(f"replace {change.name}{by_whom} in {cluster.name}", tuple(stages), notes, dangers=dangers)
 
@@ -215,15 +215,19 @@ def _notes(change: Replacement, state: ClusterState) -> Iterator[str]:
         yield from leave.node_notes(change.old)
 
 
-def _dangers(change: Replacement, state: ClusterState) -> Iterator[str]:
+def _dangers(change: Replacement, state: ClusterState) -> Iterator[Danger]:
     host = state.hosts[change.new.name]
     serves_its_data = host.health.serves_reads and host.data is Data.MEMBER
     if change.data_unconfirmed:
-        yield f"the majority does not confirm the data of {change.name}, so that data is lost to the cluster"
+        yield Danger(
+            Circumstance.GIVES_UP_WRITES,
+            f"the majority does not confirm the data of {change.name}, so that data is lost to the cluster",
+        )
     elif change.same_host and change.member_to_remove and serves_its_data and not other_data_dir(host):
-        yield (
+        yield Danger(
+            Purpose.HEALTHY_VOTER,
             f"{change.new.name} is a healthy voter: its data would be moved aside and copied again from the other members. "
-            "If an earlier run already replaced it, do not continue"
+            "If an earlier run already replaced it, do not continue",
         )
 
 

@@ -21,7 +21,7 @@ from ...plan.permit import disturbance
 from ...plan.quorum_gate import Act
 from ...plan.step import LossNote, Plan
 from ...remote.host import Command, Host
-from ...values.codes import Coded
+from ...values.dangers import Circumstance, Danger
 from ..auth import admin
 
 Answer = TypeVar("Answer")
@@ -101,7 +101,7 @@ def warnings(session: Session, etcd: Version, *, auth: bool) -> Plan:
             continue
         prefix = f"{name}: Patroni {patroni_version}"
         fatal = failures(patroni_version, etcd, debians=uses_distribution_package) if auth else ()
-        plan = plan.with_dangers(Coded("locks-out", f"{prefix} {why}") for why in fatal)
+        plan = plan.with_dangers(Danger(Circumstance.LOCKS_OUT, f"{prefix} {why}") for why in fatal)
         plan = plan.with_notes(f"{prefix} {why}" for why in weaknesses(patroni_version, auth=auth))
     return plan
 
@@ -109,7 +109,7 @@ def warnings(session: Session, etcd: Version, *, auth: bool) -> Plan:
 def stale_token_warnings(session: Session) -> Plan:
     """Warn before a change of etcd's users, which makes every JWT token stale."""
     return Plan("").with_dangers(
-        Coded("locks-out", f"{name}: Patroni {patroni} {_STAYS_DENIED}")
+        Danger(Circumstance.LOCKS_OUT, f"{name}: Patroni {patroni} {_STAYS_DENIED}")
         for name, patroni in read_versions(session).items()
         if patroni and patroni < _RENEWS_TOKEN
     )

@@ -9,7 +9,7 @@ from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec, Version
 from ...errors import Refused, UsageError
 from ...observed.state import ClusterState
-from ...plan.step import LossNote
+from ...values.dangers import Circumstance, Danger, Purpose
 from ..backups.fetch import FetchedBackup
 
 
@@ -60,9 +60,12 @@ def _url_host(url: str) -> str | None:
         return None
 
 
-def describe_danger(cluster: ClusterSpec, backup: FetchedBackup) -> str:
-    """Return the danger for which the operator must type the cluster's name."""
-    return "; ".join(filter(None, (_describe_loss(cluster, backup), backup.unproven)))
+def dangers(cluster: ClusterSpec, backup: FetchedBackup) -> Iterator[Danger]:
+    """Say what is lost, and whether the backup may be forged."""
+    yield Danger(Purpose.LOSES_WRITES, _describe_loss(cluster, backup))
+    if backup.unproven:
+        forgery = "any user with write access to its location could have created it"
+        yield Danger(Circumstance.UNVERIFIED_BACKUP, f"{backup.unproven}: {forgery}")
 
 
 def _describe_loss(cluster: ClusterSpec, backup: FetchedBackup) -> str:
@@ -73,14 +76,8 @@ def _describe_loss(cluster: ClusterSpec, backup: FetchedBackup) -> str:
 
 
 def notes(cluster: ClusterSpec, state: ClusterState, backup: FetchedBackup) -> Iterator[str]:
-    """Say what is lost, whether the backup's origin is proven, and which cluster it is from."""
-    danger = describe_danger(cluster, backup)
-    yield LossNote(_describe_loss(cluster, backup), restates=danger)
-    if backup.unproven:
-        yield LossNote(
-            f"{backup.unproven}: any user with write access to its location could have created it",
-            restates=danger,
-        )
+    """Repeat the dangers, and say which cluster the backup is from."""
+    yield from dangers(cluster, backup)
     yield from backup.notes
     manifest = backup.manifest
     if manifest is None:

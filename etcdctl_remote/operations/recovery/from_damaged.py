@@ -21,7 +21,7 @@ from ...observed.diagnosis.data_loss import with_data
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
-from ...values.codes import Coded
+from ...values.dangers import Danger, Purpose
 from ..backups.best_member import evidence_for
 from ..backups.copy_survey import CopySurvey
 from ..backups.damaged_members import SalvagedMember, SalvageRequest, salvage_member
@@ -86,7 +86,7 @@ def recover_salvaged(
             *rebuild.lost_undo_notes(job),
             outcome,
         ),
-        dangers=(Coded("rebuilds", outcome),),
+        dangers=(Danger(Purpose.REBUILDS, outcome),),
     )
     plan = rebuild.with_warnings(job, plan).then(copies)
 

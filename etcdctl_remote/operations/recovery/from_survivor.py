@@ -14,7 +14,7 @@ from ...observed.state import ClusterState, Data, HostState
 from ...plan import conditions
 from ...plan.step import Detail, Plan, Stage
 from ...plan.steps.recover import Unreadable
-from ...values.codes import Coded
+from ...values.dangers import Danger, Purpose
 from ...values.quantities import pluralize
 from ..backups.surviving_logs import Survivor, furthest, read_logs, require_log, same_cluster
 from . import rebuild
@@ -59,7 +59,7 @@ def plan(job: Rebuild, choice: Choice, cost: str) -> Plan:
             *_after_stop(job, choice.best),
         ),
         (*notes, cost, rebuild.undo_note(job), *rebuild.lost_undo_notes(job)),
-        dangers=(Coded("rebuilds", cost),),
+        dangers=(Danger(Purpose.REBUILDS, cost),),
     )
     return rebuild.with_warnings(job, recovery)
 

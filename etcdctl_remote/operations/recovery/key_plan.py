@@ -13,7 +13,7 @@ from ...observed.kubernetes.places import NamespaceKeys
 from ...plan.step import Fact, Plan, Stage, Step
 from ...plan.steps.keys import WriteKeys
 from ...values import untrusted
-from ...values.codes import Coded
+from ...values.dangers import Circumstance, Danger, Purpose
 from ...values.quantities import pluralize
 from ..backups.fetch import FetchedBackup
 from .key_source import KeyRequest, has_same_value
@@ -123,14 +123,14 @@ class KeyPlanner:
         if risky := [key for key in changed if key in self.patroni_keys]:
             yield f"keys of Patroni that could change PostgreSQL's primary are left out: {list_keys(risky)}"
 
-    def _dangers(self, plan: Plan) -> Iterator[Coded]:
+    def _dangers(self, plan: Plan) -> Iterator[Danger]:
         if overwritten := keys_written_by(plan).keys() & self.present.keys():
-            yield Coded(
-                "loses-writes", f"the present value of {pluralize(len(overwritten), 'key')} is replaced"
+            yield Danger(
+                Purpose.LOSES_WRITES, f"the present value of {pluralize(len(overwritten), 'key')} is replaced"
             )
         source = self.request.source
         if isinstance(source, FetchedBackup) and source.unproven:
-            yield Coded("unverified-backup", source.unproven)
+            yield Danger(Circumstance.UNVERIFIED_BACKUP, source.unproven)
 
 
 def keys_written_by(plan: Plan) -> Keys:

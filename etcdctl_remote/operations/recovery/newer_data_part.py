@@ -17,7 +17,7 @@ from ...plan.steps.data import MoveAside
 from ...plan.steps.membership import RemoveMember
 from ...plan.steps.restore import SwapData
 from ...plan.unsafe_starts import hosts_to_start
-from ...values.codes import Coded
+from ...values.dangers import Circumstance, Danger
 from ..backups.baselines import local_baselines, revision_fall
 from ..backups.newer_data import detect_newer_members
 from ..backups.newer_records import NewerMembers, undecided_nodes
@@ -46,7 +46,7 @@ class NewerDataPart(Part):
             f"the cluster's revision has fallen, and this plan gives up any lost writes that {' or '.join(down)} still "
             "has: `compare` shows them"
         )
-        return Plan("").with_dangers([Coded("loses-writes", danger)])
+        return Plan("").with_dangers([Danger(Circumstance.GIVES_UP_WRITES, danger)])
 
     def _judge(self, state: ClusterState, newer: NewerMembers, discarded: set[str]) -> Plan:
         from ..backups.newer_advice import DataChoice, describe_given_up  # noqa: PLC0415 (slow to load, seldom needed)
@@ -60,4 +60,6 @@ class NewerDataPart(Part):
             raise mark_unchanged(Refused(describe_given_up(started[0]), fix))
         serving_member = min(state.serving.keys() - newer.keys(), default="")
         losses = (describe_own_writes(self.session, state, name, serving_member) for name in newer)
-        return Plan("").with_dangers(Coded("loses-writes", f"this plan gives up {loss}") for loss in losses)
+        return Plan("").with_dangers(
+            Danger(Circumstance.GIVES_UP_WRITES, f"this plan gives up {loss}") for loss in losses
+        )

@@ -38,7 +38,6 @@ from ...etcd_files.bbolt import size_for_quota
 from ...local.background import start_in_background
 from ...plan.quorum_gate import Risk
 from ...plan.step import LossNote, Plan, Stage
-from ...values.codes import Coded
 from ..backups.drill import DrillSite
 from ..backups.fetch import FetchedBackup
 from ..backups.fetch_from_host import ChosenBackup, HostCopy
@@ -133,7 +132,7 @@ def plan(job: Rebuild, backup: FetchedBackup, trial: DrillResult | None) -> Plan
         f"restore {cluster.name} from {backup.name}",
         (*_before_stop(job), *rebuild.switch(job)),
         notes,
-        dangers=(Coded("loses-writes", backup_checks.describe_danger(cluster, backup)),),
+        dangers=tuple(backup_checks.dangers(cluster, backup)),
     )
     return rebuild.with_warnings(job, restore_plan)
 

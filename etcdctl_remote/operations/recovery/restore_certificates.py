@@ -15,7 +15,7 @@ from ...errors import Refused
 from ...pki.keyring import Keyring
 from ...pki.store import Store
 from ...plan.step import Plan
-from ...values.codes import Coded
+from ...values.dangers import Circumstance, Danger
 from ..backups.fetch import FetchedBackup, usable_stores
 from ..backups.fetch_from_host import HostCopy
 from ..certificates import restore as certs_restore
@@ -43,7 +43,7 @@ def restore_certificates(cluster: ClusterSpec, backup: FetchedBackup, consent: C
             f"{backup.unproven}, and its certificates will be imported into {store.root}: the creator of this backup has "
             "the keys of the CA that the cluster will trust"
         )
-        consent.obtain(Plan(danger, dangers=(Coded("unsigned-backup", danger),)))
+        consent.obtain(Plan(danger, dangers=(Danger(Circumstance.UNVERIFIED_BACKUP, danger),)))
     keys = Keyring(CaKeySpec(identity=cluster.backup.identity))
     return certs_restore.restore(cluster, store, backup.pki, keys, datetime.now(UTC), moving=True)
 

@@ -43,7 +43,7 @@ from ...plan.quorum_gate import Risk
 from ...plan.step import LossNote, Plan, Stage
 from ...plan.steps.data import ASIDE
 from ...plan.steps.recover import Unreadable
-from ...values.codes import Coded
+from ...values.dangers import Danger, Purpose
 from ..backups.surviving_logs import Survivor, furthest, keep_agreeing_logs, read_logs
 from ..patroni import old_keys
 from ..patroni.old_keys import OldKeys
@@ -221,7 +221,7 @@ def plan(job: Rebuild, old_state: ClusterState, best: Survivor) -> Plan:
         ),
         next(revisions.restart_notes(cluster), revisions_raised),  # the warning, if they are not raised
     )
-    undo_plan = Plan(_title(job), stages, notes, dangers=(Coded("loses-writes", _describe_loss(job)),))
+    undo_plan = Plan(_title(job), stages, notes, dangers=(Danger(Purpose.LOSES_WRITES, _describe_loss(job)),))
     return rebuild.with_warnings(job, undo_plan)
 
 

@@ -26,13 +26,13 @@ from ...plan.steps.api_server import StartApiServer
 from ...plan.steps.data import ASIDE
 from ...plan.steps.node import Remove, StartEtcd, WriteFiles
 from ...plan.steps.restore import Places, PutBack
-from ...values.codes import Coded
+from ...values.dangers import Circumstance, Danger, Purpose
 from ..backups.host_copies import read_moved_folders, recency
 from ..deploy.start_stop import plan_whole_start
 from . import rebuild, revisions
 
 _UNDONE = "-undone"
-REVISIONS_GO_BACK = Coded("revisions-go-back", f"revisions go back: {revisions.RESTART}")
+REVISIONS_GO_BACK = Danger(Circumstance.REVISIONS_GO_BACK, f"revisions go back: {revisions.RESTART}")
 
 
 class SameData(str):
@@ -104,7 +104,9 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
     renames = tuple(_rename_stages(installation, state, note, at)) if moved_aside else ()
     stages = (*renames, installation.mark_serving(replace(note, renaming_back=True)))
     undoes = f"this undoes {restore_state.describe_run(note, at)}"
-    danger = Coded("loses-writes", f"all data written to {cluster.name} since that restore will be lost")
+    danger = Danger(
+        Purpose.LOSES_WRITES, f"all data written to {cluster.name} since that restore will be lost"
+    )
     notes = (
         LossNote(f"all data written to {cluster.name} since {note} will be lost", restates=danger),
         "all members start with their previous data; the current data is moved aside to "

@@ -30,6 +30,7 @@ from ...plan.step import Plan
 from ...preflight import checks
 from ...preflight.packages import package_warnings
 from ...values.codes import Coded
+from ...values.dangers import Danger, Purpose
 from ...values.quantities import join_words
 from ..deploy import deploy
 from ..deploy.other_units import OtherEtcd, find_others
@@ -78,9 +79,9 @@ def reinstall(session: Session, consent: Consent) -> Plan:
     return plan
 
 
-def _danger(others: Sequence[OtherEtcd]) -> Coded:
-    return Coded(
-        "replaces-installation",
+def _danger(others: Sequence[OtherEtcd]) -> Danger:
+    return Danger(
+        Purpose.REPLACES_INSTALLATION,
         f"the other etcd on {join_words(other.node for other in others)} is stopped for good. No key was ever written to "
         "it. The files in the plan are moved aside, also for programs that read its certificates there",
     )

@@ -22,7 +22,7 @@ from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import REMOVE_V2_ACCOUNTS, AddEntries, AwaitSnapshot
 from ...plan.steps.v2_keys import RemoveV2Keys, refuse_written
-from ...values.codes import Coded
+from ...values.dangers import Circumstance, Danger
 from .inventory_version import record_v2_off
 from .release_change import RERUN, ReleaseChange, v2_checks
 from .restarts import observe_serving, restart_members
@@ -46,7 +46,9 @@ def plan(change: ReleaseChange, usage: V2Usage, state: ClusterState, running: Ve
     stages.append(_removal_stage(usage, keys=()))  # the keys are known only in the run
     state = add_restarts(state, enabled=False)
     stages += (*_snapshot_stages(change, state), _check_stage(change, running))
-    danger = Coded("v2-keys", f"all keys of the v2 API are removed; only {usage.keys_file} will have them")
+    danger = Danger(
+        Circumstance.V2_KEYS, f"all keys of the v2 API are removed; only {usage.keys_file} will have them"
+    )
     notes = [
         *usage.notes,
         f"members run with `snapshot-count: {SNAPSHOT_COUNT}` until they have 3.6, and the inventory loses `enable-v2`",

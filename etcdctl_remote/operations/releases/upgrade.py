@@ -37,7 +37,7 @@ from ...plan import version_conditions
 from ...plan.permit import risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import CancelDowngrade, RewriteMembers
-from ...values.codes import with_code
+from ...values.dangers import Circumstance, Danger
 from ..patroni import patroni
 from . import checkpoint, leave_v2, release_change, v2_usage
 from .auth_check import check_clients, refuse_status_denied
@@ -178,7 +178,8 @@ def plan(change: ReleaseChange, preparation: Plan, state: ClusterState, usage: V
         running_before = [release]
     verb = "downgrade" if releases[-1] < running[-1] else "upgrade"
     via = " → ".join(dict.fromkeys(map(str, (*running, *releases))))
-    dangers = tuple(with_code("known-bugs", filter(None, [advisories.why_avoid(releases[-1])])))
+    bugs = advisories.why_avoid(releases[-1])
+    dangers = (Danger(Circumstance.KNOWN_BUGS, bugs),) if bugs else ()
     notes = (*_notes(change, state), *preparation.notes, *v2_plan.notes)
     return Plan(f"{verb} {name}: {via}", tuple(stages), notes, dangers=(*dangers, *v2_plan.dangers))
 

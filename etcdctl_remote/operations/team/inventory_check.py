@@ -20,7 +20,8 @@ from ...engine.session.task_policy import TaskPolicy
 from ...errors import Refused, mark_unchanged
 from ...observed.host.change_record import Author, Entry
 from ...plan.step import Plan
-from ...values.codes import Coded, code_of, with_code
+from ...values.codes import Coded, code_of
+from ...values.dangers import Circumstance, Danger, Purpose
 
 FETCH = "get the inventory of the folder that made that change"
 
@@ -144,7 +145,8 @@ def warn_or_refuse(session: Session, policy: TaskPolicy, reverts: Sequence[Rever
         raise mark_unchanged(Refused(Coded("inventory-outdated", message), fix))
     texts = {revert: f"this plan REVERTS another folder's change: {revert}" for revert in reverts}
     plan = Plan("").with_notes(text for revert, text in texts.items() if revert not in access_changes)
-    plan = plan.with_dangers(with_code("inventory-outdated", (texts[revert] for revert in access_changes)))
+    code = Purpose.INVENTORY_OUTDATED if policy.outdated else Circumstance.REVERTS_ACCESS
+    plan = plan.with_dangers(Danger(code, texts[revert]) for revert in access_changes)
     return plan.with_notes([f"unless you mean to revert that, {FETCH} first"] if reverts else [])
 
 

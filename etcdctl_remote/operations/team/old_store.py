@@ -11,7 +11,7 @@ from ...pki.authority import plain_name
 from ...pki.clients.issued import read_register
 from ...pki.from_nodes import BUNDLES
 from ...plan.step import Plan
-from ...values.codes import with_code
+from ...values.dangers import Danger, Purpose
 from . import by_certificates, store_check
 
 COMES_BACK = {
@@ -29,7 +29,9 @@ def dangers(session: Session) -> Plan:
     consequences = (
         consequence for part, consequence in COMES_BACK.items() if part in session.access.outdated_parts
     )
-    warnings = with_code("store-outdated", (store_check.describe(session), *consequences))
+    warnings = (
+        Danger(Purpose.STORE_OUTDATED, line) for line in (store_check.describe(session), *consequences)
+    )
     return Plan("").with_dangers(warnings).with_notes(_details(session))
 
 

@@ -28,7 +28,7 @@ from ...plan.requests.choice import member_api
 from ...plan.requests.interface import COMPACTED, Requests
 from ...plan.step import Fact, LossNote, Plan, Stage
 from ...plan.steps.upkeep import Compact
-from ...values.codes import Coded
+from ...values.dangers import Circumstance, Danger
 from . import revision_times
 
 COMPACTION_KEY = "compact_rev_key"
@@ -122,12 +122,12 @@ def _unchecked_notes(state: ClusterState) -> Iterator[str]:
 # -- questions to the members --------------------------------------------------------------------
 
 
-def find_apiserver(session: Session, state: ClusterState) -> tuple[Coded, ...]:
+def find_apiserver(session: Session, state: ClusterState) -> tuple[Danger, ...]:
     """Warn that a kube-apiserver compacts this cluster, or will; empty if there are no Kubernetes keys."""
     for key in (COMPACTION_KEY, REGISTRY):
         if _requests_to_voter(session, state, key).count(key, prefix=key == REGISTRY):
             warning = f"a kube-apiserver uses this cluster ({key} exists) and compacts it, by default every five minutes"
-            return (Coded("apiserver", warning),)
+            return (Danger(Circumstance.APISERVER, warning),)
     return ()
 
 

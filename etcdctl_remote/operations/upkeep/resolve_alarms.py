@@ -37,7 +37,7 @@ from ...plan.permit import Permit, risks
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.upkeep import DisarmAlarms, ProveWrites
-from ...values.codes import Coded, with_code
+from ...values.dangers import Circumstance, Danger
 from ...values.quantities import size
 from . import compact, defrag_steps
 from .corrupt_data import refuse_different
@@ -71,7 +71,9 @@ def resolve(session: Session, consent: Consent) -> Plan:
         session, _without_alarms(state), case.full_nodes, DefragLimits.of(session)
     )
     apiserver_dangers = compact.find_apiserver(session, state) if case.full_nodes else ()
-    comparison_dangers = with_code("not-compared", filter(None, [comparison_warning]))
+    comparison_dangers = (
+        (Danger(Circumstance.NOT_COMPARED, comparison_warning),) if comparison_warning else ()
+    )
     resolve_plan = plan(session.cluster, databases, case, *comparison_dangers, *apiserver_dangers)
     refuse_missing_voters(session.cluster, state, resolve_plan)
     resolve_plan = membership.with_risks(resolve_plan)
@@ -114,7 +116,7 @@ def _without_alarms(state: ClusterState) -> ClusterState:
     return replace(state, hosts=hosts)
 
 
-def plan(cluster: ClusterSpec, databases: DefragState, case: AlarmCase, *dangers: Coded) -> Plan:
+def plan(cluster: ClusterSpec, databases: DefragState, case: AlarmCase, *dangers: Danger) -> Plan:
     """Plan all steps, assuming that the compaction does not make the databases smaller."""
     current, _ = compact.require_revision(databases.state)
     notes: list[str] = list(dangers)

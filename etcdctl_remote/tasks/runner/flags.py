@@ -21,6 +21,7 @@ from invoke.tasks import Task
 
 from ...console.terminal.std_streams import ensure_streams
 from ...errors import BadInventory, Failed, Interrupted, LeftAtQuestion, Problem, UsageError, unwrap_interrupt
+from ...values.dangers import parse_allowed
 from ...values.secret import redact
 from .inventory_choice import ENVIRONMENT, choose_inventory
 from .last_lines import ending_with_unfinished
@@ -36,7 +37,8 @@ HELP = {
     "output": "the output format: text or json (default: text)",
     "yes": "do not ask for confirmation; does not replace --confirm",
     "dry_run": "show what would be done, and change nothing",
-    "confirm": "for scripts: the cluster's name; confirms a plan that can lose data, stop the cluster or risk its quorum",
+    "confirm": "for scripts: the cluster's name; accepts the loss, outage or risk to the quorum that the task is for",
+    "allow": "for scripts, with --confirm: also accept the danger with this code, which a dry run lists; can be repeated",
     "outdated": "go on although another folder has changed certificates or access since; the plan lists what comes back",
     "unshared": "for a repair: install a new CA even if its key cannot be written to `pki.shared`",
     "partial": "if damaged data has no true state, save the readable pages; keys may be missing, old, or back from deletion",
@@ -176,6 +178,7 @@ def command(body: Body) -> ShortFlagTask:
         ):
             refuse_flags(arguments)
             choose_output(output)
+            parse_allowed(arguments.get("allow", ()))
             if context.config.run.dry:  # Invoke's own --dry, before the task
                 if "dry_run" not in arguments:
                     raise UsageError(

@@ -6,7 +6,7 @@ no steps. Heavy modules are imported inside the functions, so that `--help` stay
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import wraps
@@ -18,6 +18,7 @@ from invoke.exceptions import Exit
 
 from ...engine.session.task_policy import StoreUse, TaskPolicy, read_policy
 from ...engine.session.user_interface import UserInterface
+from ...values.dangers import parse_allowed
 from .deferred import Deferred
 from .flags import ShortFlagTask, choose_inventory, command
 from .last_lines import remember_unfinished
@@ -46,6 +47,8 @@ class ChangeFlags:
     dry_run: bool
     confirm: str = ""
     """The cluster's name, for plans that are too risky for `yes`."""
+    allow: Sequence[str] = ()
+    """The codes of the dangers from circumstances that a script accepts."""
     canary: bool = True
     """Whether to measure what applications see while a plan disturbs members."""
     diff: bool = False
@@ -53,13 +56,15 @@ class ChangeFlags:
     @property
     def for_journal(self) -> dict[str, object]:
         """The flags to record in the journal. Of `confirm`, only whether it was given."""
-        return {"yes": self.yes, "dry_run": self.dry_run, "confirm": bool(self.confirm)}
+        allowed = {"allow": list(self.allow)} if self.allow else {}
+        return {"yes": self.yes, "dry_run": self.dry_run, "confirm": bool(self.confirm), **allowed}
 
 
 FLAGS = {
     "inventory": "",
     "output": "text",
     "confirm": "",
+    "allow": [],
     "yes": False,
     "dry_run": False,
     "no_canary": False,
@@ -192,6 +197,7 @@ def _consent_for(
         cluster=session.cluster.name,
         inventory=session.cluster.source,
         confirm=flags.confirm,
+        allowed=parse_allowed(flags.allow),
         refuse_edited_inventory=session.guards.refuse_edited_inventory,
     )
 
@@ -333,6 +339,6 @@ def show_plan(out: Output, plan: Plan, *, diffs: bool = True, confirmed: bool = 
     """Show a plan as the result. Exit 1 if the plan would leave a member out or unhealthy."""
     from ...console.run.plans import PlanView, document
 
-    out.result(PlanView(plan, diffs, explains_confirm=not confirmed), document(plan))
+    out.result(PlanView(plan, diffs, explains_confirm=not confirmed, lists_codes=True), document(plan))
     if plan.incomplete:
         raise Exit(code=1)

@@ -27,6 +27,7 @@ from etcdctl_remote.plan.permit import permit
 from etcdctl_remote.plan.quorum_gate import Act, Intent
 from etcdctl_remote.plan.step import Stage
 from etcdctl_remote.values.codes import Coded, code_of
+from etcdctl_remote.values.dangers import Circumstance, Purpose
 from tests.simulation.builders import deployed_world, desired_cluster
 from tests.unit.observed.host_states import HANGING_HOST, healthy_hosts, serving_host, status_of, stopped_host
 from tests.unit.plan.clusters import Voter, cluster_state
@@ -41,32 +42,31 @@ no-terminal, not-ours, nothing-to-salvage, overdue, refused, sudo, timed-out, un
 """
 # The codes of risks, refusals and advice.
 SENTENCES = """
-adoption-unfinished, alarm, already-voter, apiserver, auth-denied, auth-off, backup-damaged, backup-differs,
-backup-not-stored, backup-unconfirmed, backup-untested, backups-exist, behind, ca-keys-lost, ca-replacement-unfinished,
-certificate-expired, certificate-expiring, client-api, client-endpoint, client-failing, client-file,
-client-login, client-settings, client-port-closed, foreign-endpoint,
-client-rejected, client-url-fails, cloned-host, connection-limit, corrupt, data-differs,
-data-lost, deletes-dependents, destroyed, destroys, disk-unmounted,
-downgrade-unfinished, etcd-error, even-voters, existing-user, few-inodes, fewer-keys, first-identity,
-foreign-backup, frozen, healthy-voter, host-busy, hosts-blank,
-inventory-outdated,
-just-booted, known-bugs, learner, locks-out, log-began-anew, loses-writes, masked, member-change-unfinished, members-differ,
-mixed-versions, namespace-orphaned, namespace-terminating,
-needs-repair, newer-data, never-started, new-address, newer-patch, no-other-leader, no-peer-link,
-no-cause-found, no-leader, no-quorum, no-response, no-spare, no-tls, no-writes, not-a-member, not-adoptable,
-not-checked, not-compared, not-in-inventory,
-not-in-plan, not-replaceable, replaces-installation,
-not-managed, other-manager, password-change-unfinished, restart-pending, restore-leftovers, version-change-unfinished,
-v2-keys, upgrade-unfinished, v2-clients,
-not-installed, not-ours, not-running, only-voter, other-version, outage, patroni-paused, plain-clients, quorum-unknown,
-quota-nearly-full, rebuilds, replaceable, restarting, restore-unfinished, revision-fell, revisions-go-back,
-security-holes,
-schedule-failed, schedule-incomplete, serves-alone, several-clusters, spare-in-use, start-unguarded, store-missing,
-store-not-shared, store-outdated, tls-differs,
-told-to-stop, too-few-voters, too-slow,
-unhealthy, unit-disabled, unknown-data, unknown-encryption-key,
-unknown-serial, unknown-version, unreachable, unsigned-backup, unverified-backup,
-wrong-certificate, wrong-data, wrong-name
+adoption-unfinished, alarm, already-voter, auth-denied, auth-off, backup-damaged, backup-differs, backup-not-stored,
+backup-unconfirmed, backup-untested, backups-exist, behind, ca-keys-lost, ca-replacement-unfinished, certificate-expired,
+certificate-expiring, client-api, client-endpoint, client-failing, client-file, client-login, client-port-closed,
+client-rejected, client-settings, client-url-fails, cloned-host, connection-limit, corrupt, data-differs, data-lost,
+destroyed, disk-unmounted, downgrade-unfinished, etcd-error, even-voters, few-inodes, fewer-keys, first-identity,
+foreign-endpoint, frozen, host-busy, hosts-blank, inventory-outdated, just-booted, known-bugs, learner, locks-out,
+log-began-anew, masked, member-change-unfinished, members-differ, mixed-versions, namespace-orphaned,
+namespace-terminating, needs-repair, never-started, new-address, newer-data, newer-patch, no-cause-found, no-leader,
+no-other-leader, no-peer-link, no-quorum, no-response, no-spare, no-tls, no-writes, not-a-member, not-adoptable,
+not-checked, not-in-inventory, not-in-plan, not-installed, not-managed, not-ours, not-replaceable, not-running,
+only-voter, other-version, outage, password-change-unfinished, patroni-paused, plain-clients, quorum-unknown,
+quota-nearly-full, replaceable, restart-pending, restarting, restore-leftovers, restore-unfinished, revision-fell,
+schedule-failed, schedule-incomplete, security-holes, serves-alone, several-clusters, spare-in-use, start-unguarded,
+store-missing, store-not-shared, store-outdated, tls-differs, told-to-stop, too-few-voters, too-slow, unhealthy,
+unit-disabled, unknown-data, unknown-version, unreachable, upgrade-unfinished, v2-clients, v2-keys,
+version-change-unfinished, wrong-certificate, wrong-data, wrong-name
+"""
+PURPOSES = """
+destroys, foreign-backup, healthy-voter, inventory-outdated, loses-writes, not-running, rebuilds, replaces-installation,
+store-outdated
+"""
+CIRCUMSTANCES = """
+apiserver, deletes-dependents, existing-user, gives-up-writes, known-bugs, locks-out, no-tls, not-compared, other-manager,
+plain-clients, repeats-restore, reverts-access, revisions-go-back, serves-alone, stale-leader, starts-empty,
+unknown-encryption-key, unknown-serial, unverified-backup, v2-keys
 """
 CHECKS = """
 access, address, application, architecture, certificates, client, clients, clock, commands, config, data, disk,
@@ -100,7 +100,7 @@ def arguments(function: str, position: int) -> Iterator[str]:
 def texts(value: ast.expr, module: ast.Module) -> Iterator[str]:
     """Yield the strings that an expression can have: a literal, both branches of `a if c else b`, or a variable's values.
 
-    A parameter and `problem.code` yield nothing, because their literals are found where they are written.
+    A parameter and the code of a problem or a danger yield nothing, because their literals are found where they are written.
     """
     match value:
         case ast.Constant(value=str(text)):
@@ -111,7 +111,7 @@ def texts(value: ast.expr, module: ast.Module) -> Iterator[str]:
             for each in assigned_values(name, find_all(module, ast.Assign)):
                 yield from texts(each, module)
         case _:
-            assert ast.unparse(value) == "problem.code", "write the code out"
+            assert ast.unparse(value) in ("problem.code", "danger.code"), "write the code out"
 
 
 def assigned_values(name: str, nodes: Iterable[ast.AST]) -> Iterator[ast.expr]:
@@ -133,6 +133,19 @@ def test_the_codes_of_risks_refusals_and_advice_are_unchanged() -> None:
     } == split_codes(SENTENCES)
 
 
+def test_the_codes_of_dangers_and_their_kinds_are_unchanged() -> None:
+    assert set(Purpose) == split_codes(PURPOSES)
+    assert set(Circumstance) == split_codes(CIRCUMSTANCES)
+    assert set(Purpose).isdisjoint(Circumstance)
+
+
+def test_the_manual_explains_each_code_of_allow() -> None:
+    section = (
+        (PACKAGE.parent / "docs/safety.md").read_text("utf-8").split("\n## Dangers\n")[1].split("\n#")[0]
+    )
+    assert re.findall(r"^\| `(.+?)` \|", section, re.M) == list(Circumstance)
+
+
 def test_the_names_of_checks_are_unchanged() -> None:
     assert {*arguments("Finding", position=1), *arguments("finding", position=0)} == split_codes(CHECKS)
 
@@ -147,7 +160,7 @@ def test_the_manual_lists_only_codes_that_exist() -> None:
     cells = re.findall(r"\| ([^|]*) \|$", section.split("\n#")[0], re.M)
     named = set(re.findall("`(.+?)`", " ".join(cells)))
     assert "outage" in named
-    assert named <= split_codes(ERRORS) | split_codes(SENTENCES)
+    assert named <= split_codes(ERRORS) | split_codes(SENTENCES) | {*Purpose, *Circumstance}
 
 
 @pytest.mark.parametrize(

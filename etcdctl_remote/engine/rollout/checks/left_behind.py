@@ -13,6 +13,7 @@ from ....plan.step import Plan
 from ....plan.steps.data import DeleteData, MoveAside
 from ....plan.steps.restore import PrepareData, SwapData
 from ....values.codes import Coded
+from ....values.dangers import Circumstance, Danger
 
 
 def refuse_unlinked_log(plan: Plan, state: ClusterState) -> None:
@@ -31,10 +32,11 @@ def refuse_unlinked_log(plan: Plan, state: ClusterState) -> None:
         raise mark_unchanged(Refused(message, hint, unlinked))
 
 
-def v2_dangers(cluster: ClusterSpec, hosts: Iterable[HostState], plan: Plan) -> Iterator[Coded]:
+def v2_dangers(cluster: ClusterSpec, hosts: Iterable[HostState], plan: Plan) -> Iterator[Danger]:
     """Warn that the keys of the v2 API will be lost: new data comes from a snapshot, which has only those of v3."""
     replaces_data = any(isinstance(step, PrepareData) for step in plan.steps)
     if replaces_data and is_v2_on(cluster, hosts):
-        yield Coded(
-            "v2-keys", "the v2 API is on, and all its keys will be lost: the new data has only those of v3"
+        yield Danger(
+            Circumstance.V2_KEYS,
+            "the v2 API is on, and all its keys will be lost: the new data has only those of v3",
         )

@@ -51,6 +51,7 @@ from ....plan.steps.node import Remove, StartEtcd, StopEtcd
 from ....plan.steps.restore import MARGIN, PREPARED, Places
 from ....remote.runners import API_SERVER, Stoppable
 from ....values.codes import Coded
+from ....values.dangers import Circumstance, Danger
 from ....values.quantities import size
 from ...recovery.newer_data_part import NewerDataPart
 from .. import leave
@@ -183,15 +184,15 @@ class AttachedHost(MemberHosts):
             yield Stage(f"Start the API server on {node}", (StartApiServer(node),))
         yield from promote_stages(state, node, urls[0])
 
-    def dangers(self, state: ClusterState, change: Replacement) -> Iterator[Coded]:
+    def dangers(self, state: ClusterState, change: Replacement) -> Iterator[Danger]:
         host = state.hosts[self.node]
         if host.data is not Data.MEMBER or host.health.ok or self._successor(state, change):
             return
         if lists_only_itself(host):
             served = "serves" if serves_alone(host) else "lists only itself, so it may have served"
             aside = f"{self.located.data}/{ASIDE}.{change.old.stamp}"
-            yield Coded(
-                "serves-alone",
+            yield Danger(
+                Circumstance.SERVES_ALONE,
                 f"{self.node} {served} as a cluster of its own. What clients wrote to that one does not join the "
                 f"cluster: it stays in {aside} on {self.node}. Afterwards, restart the clients that have used it",
             )

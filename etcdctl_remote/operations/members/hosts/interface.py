@@ -12,7 +12,7 @@ from ....observed.member.member_state import Member
 from ....observed.state import ClusterState
 from ....pki.generation import Generation
 from ....plan.step import Plan, Stage
-from ....values.codes import Coded
+from ....values.dangers import Danger
 from ..new_hosts import Turnover
 from ..replaced_member import Replacement
 
@@ -59,7 +59,7 @@ class MemberHosts(ABC):
         """Plan what follows once the old member is removed and the new one votes."""
         return ()
 
-    def dangers(self, state: ClusterState, change: Replacement) -> Iterable[Coded]:
+    def dangers(self, state: ClusterState, change: Replacement) -> Iterable[Danger]:
         return ()
 
     def complete_plan(self, session: Session, state: ClusterState, change: Replacement, plan: Plan) -> Plan:

@@ -14,7 +14,7 @@ from ....observed.kubernetes.live import LiveObjects
 from ....observed.kubernetes.objects import KubeObject, Objects
 from ....plan.step import LossNote
 from ....values import untrusted
-from ....values.codes import Coded
+from ....values.dangers import Circumstance, Danger
 from .naming import Naming, by_kind
 from .obstacles import after_writes
 
@@ -134,13 +134,13 @@ def _volume_name(claim: KubeObject) -> str:
     return untrusted.key(claim.bound_to.rpartition(b"/")[2])
 
 
-def lost_dependents(disowned: Objects, naming: Naming) -> Iterator[Coded]:
+def lost_dependents(disowned: Objects, naming: Naming) -> Iterator[Danger]:
     """Warn of objects whose owners get other UIDs. The garbage collector does not notice that at once."""
     if disowned:
         is_one = len(disowned) == 1
         owners, they, them = ("its owner", "It", "it") if is_one else ("their owners", "They", "them")
-        yield Coded(
-            "deletes-dependents",
+        yield Danger(
+            Circumstance.DELETES_DEPENDENTS,
             f"{by_kind(disowned.values())} will lose {owners}, because `--overwrite` changes UIDs: "
             f"{naming.listed(disowned.values())}. {they} may keep running beside the restored objects, or block "
             f"those. Kubernetes may delete {them} at any later time, even a claim with its data. The clean way: save "
@@ -149,7 +149,7 @@ def lost_dependents(disowned: Objects, naming: Naming) -> Iterator[Coded]:
         )
 
 
-def unknown_encryption(writes: Objects, live: LiveObjects, *, foreign: bool) -> Iterator[Coded]:
+def unknown_encryption(writes: Objects, live: LiveObjects, *, foreign: bool) -> Iterator[Danger]:
     """Warn of values encrypted differently from all live ones of their resource. Only the API server knows its keys.
 
     If the values may be `foreign`, a key's name proves nothing: kubespray calls every cluster's key `key`.
@@ -171,8 +171,8 @@ def unknown_encryption(writes: Objects, live: LiveObjects, *, foreign: bool) -> 
             else f"this plan has {by_kind(objects)} without encryption, but all in the cluster are encrypted"
         )
         needed = "that key" if name else "the provider `identity`"
-        yield Coded(
-            "unknown-encryption-key",
+        yield Danger(
+            Circumstance.UNKNOWN_ENCRYPTION_KEY,
             f"{finding}. Unless the API servers' `--encryption-provider-config` has {needed}, every list that "
             "includes them will fail",
         )

@@ -19,7 +19,7 @@ from ....observed.kubernetes.places import NAMESPACE_FOLDERS, NamespaceKeys
 from ....observed.state import ClusterState
 from ....plan.step import LossNote, Plan
 from ....values import untrusted
-from ....values.codes import Coded
+from ....values.dangers import Danger, Purpose
 from ....values.quantities import join_words, pluralize
 from ...backups.backup_copies import fetch_copy, list_backups
 from ...backups.fetch import FetchedBackup
@@ -66,7 +66,7 @@ def check_same_cluster(request: KeyRequest, origin: ObjectOrigin) -> Plan:
             "mean to restore it into this one"
         )
         raise mark_unchanged(Refused(message, hint))
-    return Plan("").with_dangers([Coded("foreign-backup", message)])
+    return Plan("").with_dangers([Danger(Purpose.FOREIGN_BACKUP, message)])
 
 
 def require_namespace(

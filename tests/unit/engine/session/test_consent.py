@@ -1,8 +1,7 @@
 """Consent: a plan needs --yes, a loss needs the cluster's name, and a dry run needs none.
 
-`obtain` shows the plan, asks if it must, and returns whether to run it. A plan's `dangers` are what it may lose. Its
-*objection* is a reason to do something else, which only a person or `--confirm` can overrule. `unattended_consent` is a
-run with `--yes` and without a terminal.
+`obtain` shows the plan, asks if it must, and returns whether to run it. A plan's `dangers` are what it may lose. One that
+comes from circumstances needs a person, or its code. `unattended_consent` is a run with `--yes` and without a terminal.
 """
 
 from __future__ import annotations
@@ -17,17 +16,25 @@ from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import StopEtcd
 from etcdctl_remote.values.codes import Coded
+from etcdctl_remote.values.dangers import Circumstance, Danger, Purpose
 from tests import exit_codes
-from tests.simulation.consent import Person, unattended_consent
+from tests.simulation.consent import unattended_consent
 
 PLAN = Plan("stop demo", (Stage("stop", (StopEtcd("n1"), StopEtcd("n2"))),))
-DANGEROUS = replace(PLAN, dangers=("all is lost",))
+DANGEROUS = replace(PLAN, dangers=(Danger(Purpose.DESTROYS, "all is lost"),))
+SURPRISING = DANGEROUS.with_dangers(
+    [
+        Danger(Circumstance.LOCKS_OUT, "app is locked out"),
+        Danger(Circumstance.V2_KEYS, "the v2 keys are lost"),
+    ]
+)
 
 
 @dataclass
 class RecordingAsker:
     """Gives a fixed answer, and records the questions."""
 
+    present = True
     answer: bool = True
     asked: list[str] = field(default_factory=list)
 
@@ -135,21 +142,54 @@ def test_without_a_terminal_the_flag_is_named_below_the_plan() -> None:
     assert caught.value.hint == "to confirm, give --confirm demo (--yes is not enough)"
 
 
-def test_an_objection_ends_the_task_only_if_nobody_can_overrule_it() -> None:
-    plan = DANGEROUS.with_objection(Refused(Coded("plain-clients", "clients use http"), "give them https"))
+@pytest.mark.parametrize("confirm", ["", "demo"])
+def test_a_script_is_refused_a_danger_from_circumstances_and_gets_all_flags(confirm: str) -> None:
     shown = list[Plan]()
-
-    # --confirm can overrule it, and so can a person.
-    unattended_consent(shown, confirm="demo").uphold_objection(plan)
-    replace(unattended_consent(shown), asker=Person()).uphold_objection(plan)
-    assert not shown
-
     with pytest.raises(Refused) as caught:
-        unattended_consent(shown).uphold_objection(plan)
-    assert shown == [plan]
-    assert caught.value.exit_code == exit_codes.REFUSED
-    assert caught.value.code == "plain-clients"
-    assert caught.value.hint.startswith("give them https. Otherwise, to confirm, give --confirm demo ")
+        unattended_consent(shown, confirm=confirm).obtain(SURPRISING)
+    assert shown == [SURPRISING]
+    assert (caught.value.exit_code, caught.value.code) == (exit_codes.REFUSED, "locks-out")
+    assert caught.value.message.splitlines()[1:] == [
+        "locks-out: app is locked out",
+        "v2-keys: the v2 keys are lost",
+    ]
+    assert "give --confirm demo --allow locks-out --allow v2-keys " in caught.value.hint
+
+
+def test_a_code_accepts_no_other_danger() -> None:
+    with pytest.raises(Refused) as caught:
+        unattended_consent([], confirm="demo", allow="locks-out no-tls").obtain(SURPRISING)
+    assert caught.value.message.splitlines()[1:] == ["v2-keys: the v2 keys are lost"]
+    assert unattended_consent([], confirm="demo", allow="locks-out v2-keys").obtain(SURPRISING)
+
+
+def test_the_codes_do_not_replace_the_name() -> None:
+    with pytest.raises(UsageError) as caught:
+        unattended_consent([], allow="locks-out v2-keys").obtain(SURPRISING)
+    assert "give --confirm demo --allow locks-out --allow v2-keys " in caught.value.hint
+
+
+def test_a_danger_of_work_that_follows_the_plan_needs_its_code_too() -> None:
+    script = replace(unattended_consent([], confirm="demo"), extend=lambda plan: plan.then(SURPRISING))
+    with pytest.raises(Refused, match="app is locked out"):
+        script.obtain(PLAN)
+
+
+@pytest.mark.parametrize("confirm", ["", "demo"])
+def test_at_a_terminal_the_typed_name_accepts_a_danger_from_circumstances(confirm: str) -> None:
+    asker = RecordingAsker()
+    assert consent(asker, shown=[], confirm=confirm).obtain(SURPRISING)
+    assert asker.asked == ["demo: all is lost; app is locked out; the v2 keys are lost"]
+
+
+def test_the_refusal_of_a_script_names_the_safe_way_first() -> None:
+    plan = PLAN.with_dangers([Danger(Circumstance.PLAIN_CLIENTS, "app is locked out")])
+    plan = plan.with_objection(Refused(Coded("plain-clients", "clients use http"), "give them https"))
+    with pytest.raises(Refused, match="clients use http") as caught:
+        unattended_consent([], confirm="demo").obtain(plan)
+    assert caught.value.hint.startswith(
+        "give them https. Otherwise, to confirm, give --confirm demo --allow plain-clients "
+    )
 
 
 @dataclass

@@ -15,7 +15,7 @@ from etcdctl_remote.backups.timer_folder import read_timer_folder
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.errors import Damaged, Failed, Refused, Unreachable, UsageError
 from etcdctl_remote.operations.backups.fetch_from_host import local_snapshot, parse_host_copy
-from etcdctl_remote.operations.recovery.backup_checks import describe_danger
+from etcdctl_remote.operations.recovery.backup_checks import dangers
 from etcdctl_remote.operations.recovery.restore import accept
 from tests.shells import runs
 from tests.simulation.consent import unattended_consent
@@ -74,7 +74,8 @@ def test_a_timers_backup_comes_with_its_manifest_and_is_confirmed_as_unsigned(tm
     fetched = fetch(tmp_path, stored.name)
     assert (fetched.manifest, fetched.path.read_bytes()) == (stored, snapshot_bytes(stored))
     unsigned = f"the origin of n1:{stored.name} is not verified (it is not signed)"
-    assert unsigned in describe_danger(cluster_spec(), fetched)
+    _, danger = dangers(cluster_spec(), fetched)
+    assert (danger.code, unsigned in danger) == ("unverified-backup", True)
 
 
 def test_a_damaged_backup_is_refused_and_a_damaged_manifest_is_not_needed(tmp_path, timer_folder):

@@ -162,7 +162,7 @@ def test_plan_warns_when_the_backups_origin_is_not_verified(tmp_path: Path) -> N
         source = replace(BACKUP, manifest=manifest(), doubt=doubt)
         notes = plan_restore(desired, state, source).notes
         assert sum(warning in note for note in notes) == times
-        assert backup_checks.describe_danger(desired.cluster, source).count(warning) == times
+        assert " ".join(backup_checks.dangers(desired.cluster, source)).count(warning) == times
 
     # A malformed peer URL in such a backup counts as unknown, and causes no crash.
     with pytest.raises(Refused, match="is a backup of another cluster"):
