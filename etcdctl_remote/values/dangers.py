@@ -38,6 +38,7 @@ class Circumstance(StrEnum):
     EXISTING_USER = "existing-user"
     GIVES_UP_WRITES = "gives-up-writes"
     KNOWN_BUGS = "known-bugs"
+    LETS_IN = "lets-in"
     LOCKS_OUT = "locks-out"
     NO_TLS = "no-tls"
     NOT_COMPARED = "not-compared"
