@@ -40,7 +40,7 @@ def forge_backup(lab: Lab, folder: Path) -> str:
     return str(manifest["name"])
 
 
-def test_forged_backup_is_restored_only_by_name_and_with_confirmation(lab3: Lab, tmp_path: Path) -> None:
+def test_forged_backup_is_restored_only_by_name_and_with_allow(lab3: Lab, tmp_path: Path) -> None:
     saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
     age_key = pyrage.x25519.Identity.generate()
@@ -72,17 +72,19 @@ def test_forged_backup_is_restored_only_by_name_and_with_confirmation(lab3: Lab,
     drive.must(lab3, "restore", "--from", genuine["name"], "--confirm", lab3.name)
     assert drive.get(third, "whose") == "ours"
 
-    # The forged backup is restored only with the cluster's name.
+    # The forged backup is restored only with the typed name of the cluster, or with the danger's code.
     warning = f"the origin of {forged} is not verified (it is not signed)"
     with drive.assert_untouched(lab3, but="/var/lib/etcd/member"):
-        unconfirmed = drive.run(lab3, "restore", "--from", forged, "-y")
-        assert unconfirmed.code == exit_codes.USAGE, unconfirmed
-        drive.assert_line(unconfirmed, warning, "there is no terminal")
-        drive.assert_line(unconfirmed, f"to confirm, give --confirm {lab3.name}")
+        not_allowed = drive.run(lab3, "restore", "--from", forged, "--confirm", lab3.name)
+        assert not_allowed.code == exit_codes.REFUSED, not_allowed
+        drive.assert_line(not_allowed, f"unverified-backup: {warning}")
+        drive.assert_line(not_allowed, f"to confirm, give --confirm {lab3.name} --allow unverified-backup")
         declined = terminal.run(lab3, "restore", "--from", forged, answers=[("Type the name", "no")])
         assert declined.code == exit_codes.REFUSED, declined
         assert declined.out.count(warning) == 1, "only at the end of the plan"
-    restored = drive.must(lab3, "restore", "--from", forged, "--confirm", lab3.name)
+    restored = drive.must(
+        lab3, "restore", "--from", forged, "--confirm", lab3.name, "--allow", "unverified-backup"
+    )
     drive.assert_line(restored, warning)
     assert drive.get(third, "whose") == "theirs"
     invariants.assert_consistent(lab3.nodes)

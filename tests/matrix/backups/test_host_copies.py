@@ -15,6 +15,7 @@ def test_a_timers_backup_and_each_kind_of_folder_are_restored(lab_factory):
     lab = lab_factory(nodes=1)
     (node,) = lab.nodes
     confirm = ("--confirm", lab.name)
+    unsigned = (*confirm, "--allow", "unverified-backup")
     drive.deploy(lab)
     drive.must(lab, "backup.schedule", "--every", "24h", "-y")
     drive.put(node, "/early", "1")
@@ -23,7 +24,7 @@ def test_a_timers_backup_and_each_kind_of_folder_are_restored(lab_factory):
     timer_backup = "n1:" + execute(node, run_timer).split()[-1]
     drive.put(node, "/late", "2")
 
-    done = drive.must(lab, "restore", "--from", timer_backup, *confirm)
+    done = drive.must(lab, "restore", "--from", timer_backup, *unsigned)
     drive.assert_line(done, f"{timer_backup} passed a test restore")
     drive.assert_line(done, f"the origin of {timer_backup} is not verified")
     assert (drive.get(node, "/early"), drive.get(node, "/late")) == ("1", "")
@@ -34,14 +35,14 @@ def test_a_timers_backup_and_each_kind_of_folder_are_restored(lab_factory):
     assert timer_backup in unknown.err, unknown
     (moved_aside,) = re.findall(r"n1:moved-aside\.\w+", unknown.err)
     only_yes = drive.run(lab, "restore", "--from", moved_aside, "--key", "/late", "-y")
-    assert only_yes.code == exit_codes.USAGE, only_yes
-    assert "--yes is not enough" in only_yes.err, only_yes
-    drive.must(lab, "restore", "--from", moved_aside, "--key", "/late", *confirm)
+    assert only_yes.code == exit_codes.REFUSED, only_yes
+    assert "--allow unverified-backup (--yes is not enough)" in only_yes.err, only_yes
+    drive.must(lab, "restore", "--from", moved_aside, "--key", "/late", *unsigned)
     assert drive.get(node, "/late") == "2"
 
     # `destroy` keeps the data in a folder that is named by its date, such as /var/lib/etcd.2026….
     drive.put(node, "/last", "3")
     drive.must(lab, "destroy", *confirm)
     destroyed_data = "n1:" + execute(node, "cd /var/lib; ls -d etcd.2*").strip()
-    drive.must(lab, "restore", "--from", destroyed_data, *confirm)
+    drive.must(lab, "restore", "--from", destroyed_data, *unsigned)
     assert drive.get(node, "/last") == "3"

@@ -115,13 +115,12 @@ def test_packed_snapshots_are_restored_and_a_large_value_passes_a_slow_line(lab3
         archive.add(snapshot.parent, "backups")
     assert "/large" in drive.must(lab3, "usage", "--from", str(tmp_path / "etcd.tgz")).out
 
+    without_manifest = ("--confirm", lab3.name, "--allow", "unverified-backup")
     execute(node, "etcdctl.sh del /large")
-    drive.must(lab3, "restore", "--from", str(tmp_path / "etcd.zip"), "--confirm", lab3.name)
+    drive.must(lab3, "restore", "--from", str(tmp_path / "etcd.zip"), *without_manifest)
     assert execute(node, digest) == expected_digest
 
     execute(node, "etcdctl.sh del /large")
     with slow_line(lab3, down=600e3, up=320e3):  # bits a second
-        drive.must(
-            lab3, "restore", "--from", str(tmp_path / "etcd.gz"), "--prefix", "/", "--confirm", lab3.name
-        )
+        drive.must(lab3, "restore", "--from", str(tmp_path / "etcd.gz"), "--prefix", "/", *without_manifest)
     assert execute(node, digest) == expected_digest

@@ -145,7 +145,7 @@ def test_backup_is_restored_onto_other_hosts(lab_factory: drive.Factory) -> None
     drive.document(old, "backup")
     execute(old.nodes[0], drive.MAKE_BLANK)
     list_only(new)
-    done = drive.must(new, "restore", "--from", "latest", "--confirm", lab.name)
+    done = drive.must(new, "restore", "--from", "latest", "--confirm", lab.name, "--allow", "locks-out")
     drive.assert_line(done, "none of these hosts", "two live clusters")
     assert [drive.get(node, "before") for node in new.nodes] == ["kept"] * 3
     invariants.assert_consistent(new.nodes)

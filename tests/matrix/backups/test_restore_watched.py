@@ -69,7 +69,7 @@ def test_watchers_see_only_rising_revisions_across_restore_and_undo(
     second_undo = drive.run(lab3, "restore", "--undo", "--confirm", lab3.name)
     assert second_undo.code == exit_codes.REFUSED, second_undo
     (copy,) = re.findall(r"`restore --from (\S+-undone)`", second_undo.err)
-    drive.must(lab3, "restore", "--from", copy, "--confirm", lab3.name)
+    drive.must(lab3, "restore", "--from", copy, "--confirm", lab3.name, "--allow", "unverified-backup")
     assert drive.get(third, "since") == "the restore"
     invariants.assert_consistent(lab3.nodes)
 

@@ -68,8 +68,8 @@ def test_each_task_refuses_or_installs_nothing(lab3, tmp_path):
     drive.must(lab3, "rotate-certs", "--passwords", "-y")
     run_all(lab3, old, refused=REFUSED, working=UPKEEP)
 
-    # It also misses new CAs.
-    folders.run_with_confirm(lab3, "rotate-certs", "--ca")
+    # It also misses new CAs, which lock `billing` out.
+    folders.run_with_confirm(lab3, "rotate-certs", "--ca", "--allow", "locks-out")
     run_all(lab3, old, refused=UPKEEP, working=WORKING)
 
     status = drive.document(old, "status")

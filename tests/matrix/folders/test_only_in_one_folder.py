@@ -66,7 +66,7 @@ def test_a_location_that_fails_and_a_destroy_that_another_folder_undoes(lab, tmp
     results["deploy without a change"] = run_confirmed(lab, "deploy").code
     results["hosts unchanged"] = folders.installed_hashes(lab) == before
     results["issue"] = drive.run(lab, "certs.issue", "--name", "app").code
-    repair = run_confirmed(lab, "rotate-certs --ca --unshared")
+    repair = run_confirmed(lab, "rotate-certs --ca --unshared --allow locks-out")  # of `app`
     results["repair"] = (repair.code, "done; left out: the shared store" in repair.out)
 
     # The shared location is back.
@@ -103,7 +103,7 @@ def test_a_colleague_leaves_during_a_ca_replacement(lab, tmp_path, can_write):
     # This ends the replacement that the colleague began. Only a further one shuts the colleague's certificate out.
     if finished.code:
         drive.assert_line(finished, "STILL HAS ACCESS", "`rotate-certs --ca`")
-        run_with_confirm(lab, "rotate-certs", "--ca")
+        run_with_confirm(lab, "rotate-certs", "--ca", "--allow", "locks-out")
     run_with_confirm(lab, "rotate-certs", "--passwords")
     results = {"finish": finished.code, "root writes": can_write(tmp_path / "root", "root")}
 
@@ -151,7 +151,7 @@ def test_catching_up_without_a_shared_store(lab, tmp_path, can_write):
     shutil.rmtree(other.state / "certs")
     drive.must(other, "certs.restore", "--from-hosts")
     run_confirmed(other, "deploy")
-    replaced = run_confirmed(other, "rotate-certs --ca")
+    replaced = run_confirmed(other, "rotate-certs --ca --allow locks-out")
     results["new CA"] = (replaced.code, "left out" in replaced.err)
     assert declared_clients.ask(lab, lab.nodes[0], "app", "put", "/a", "1") == "OK"
     assert results == {"limit is said": True, "advised": True, "second writes": False, "new CA": (0, False)}

@@ -36,7 +36,7 @@ def test_a_new_checkout_rolls_a_setting_back_and_says_whose_it_was(lab3, tmp_pat
 
 
 @pytest.mark.preinstalled
-def test_client_unknown_to_this_folder_loses_its_access_only_with_confirm(lab_factory, tmp_path):
+def test_client_unknown_to_this_folder_loses_its_access_only_with_allow(lab_factory, tmp_path):
     lab = lab_factory(nodes=1)
     declared_clients.declare(lab, auth=True)
     drive.deploy(lab)
@@ -47,14 +47,17 @@ def test_client_unknown_to_this_folder_loses_its_access_only_with_confirm(lab_fa
     # Give the old folder the current store, so that only its inventory is outdated.
     shutil.copytree(lab.state / "certs", old.state / "certs", symlinks=True)
 
-    # `assert_fails` runs `deploy -y`. That is not enough here, because the task demands `--confirm`.
-    drive.assert_fails(old, exit_codes.USAGE, "REVERTS", "`clients.app`")  # not confirmed
+    with drive.assert_untouched(lab, but="/var/lib/etcd/member"):
+        refused = drive.run(old, "deploy", "--confirm", lab.name)
+    assert refused.code == exit_codes.REFUSED, refused
+    drive.assert_line(refused, "REVERTS", "`clients.app`")
+    drive.assert_line(refused, f"give --confirm {lab.name} --allow reverts-access (")
     assert_refused(old, "inventory-outdated", "restore", "--from", "latest", "--confirm", lab.name)
     assert declared_clients.ask(lab, lab.nodes[0], "app", "put", "/app/a", "1") == "OK"
-    run_with_confirm(old, "deploy")
+    run_with_confirm(old, "deploy", "--allow", "reverts-access")
     assert "app" not in declared_clients.users(lab.nodes[0])
     # Now the first folder's inventory is the outdated one: it still has the client.
-    drive.assert_fails(lab, exit_codes.USAGE, "`clients.app` was removed")
+    drive.assert_fails(lab, exit_codes.REFUSED, "`clients.app` was removed", "--allow reverts-access")
 
 
 def test_after_an_upgrade_the_advice_is_no_downgrade(lab_factory, tmp_path):

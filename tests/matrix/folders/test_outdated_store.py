@@ -154,8 +154,10 @@ def test_after_a_lost_laptop_the_clients_get_new_cas_and_are_never_shut_out(lab,
     drive.deploy(lab)
     new = folders.copy(lab, tmp_path / "new", "certs", "*.jsonl")  # without the store and the journal
     drive.must(new, "certs.restore", "--from-hosts")
+    # The new store cannot know whether there are applications outside `clients`.
+    replace_ca = "rotate-certs --ca --allow locks-out"
     # The first replacement fails, and asks for `deploy`. After that the second one works.
-    for words, code in (("rotate-certs --ca", exit_codes.FAILED), ("deploy", 0), ("rotate-certs --ca", 0)):
+    for words, code in ((replace_ca, exit_codes.FAILED), ("deploy", 0), (replace_ca, 0)):
         done = drive.run(new, *words.split(), "--confirm", lab.name)
         assert done.code == code, done
         if code == exit_codes.FAILED:

@@ -69,5 +69,5 @@ def test_an_old_inventory_does_not_put_the_store_into_a_backup_for_a_former_coll
     assert done.code == exit_codes.FAILED
     assert done.json()["pki"] == ""
     assert done.json()["problem_codes"] == ["inventory-outdated"]
-    # `deploy -y` would share the store with that colleague again, so it demands `--confirm`.
-    drive.assert_fails(cron, exit_codes.USAGE, "ALL FUTURE SECRETS")  # not confirmed
+    # `deploy -y` would share the store with that colleague again.
+    drive.assert_fails(cron, exit_codes.REFUSED, "ALL FUTURE SECRETS", "--allow reverts-access")
