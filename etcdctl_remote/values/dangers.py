@@ -3,7 +3,7 @@
 A danger's code states its kind. At a terminal, the typed name of the cluster accepts both kinds. A script was written
 before its plan existed, so its `--confirm` accepts only a `Purpose`, and it must name each `Circumstance`.
 
-Scripts contain these codes: never change one. `docs/safety.md` explains them.
+Scripts contain these codes: never change one. The manual's page on safety explains them.
 """
 
 from __future__ import annotations

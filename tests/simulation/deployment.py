@@ -152,9 +152,15 @@ class Deployment:
         return roll_back(self.session(), consent) if back else rotate(self.session(), consent, due)
 
     def replace_ca(
-        self, *, dry_run: bool = False, confirm: str = "", asker: Asker | None = None, **task: Any
+        self,
+        *,
+        dry_run: bool = False,
+        confirm: str = "",
+        allow: str = "",
+        asker: Asker | None = None,
+        **task: Any,
     ) -> Plan:
-        consent = unattended_consent(self.shown, dry_run=dry_run, confirm=confirm)
+        consent = unattended_consent(self.shown, dry_run=dry_run, confirm=confirm, allow=allow)
         return replace_ca(self.session(), replace(consent, asker=asker or consent.asker), CaRequest(**task))
 
     def deploy(self) -> Plan:

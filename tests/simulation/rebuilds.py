@@ -73,6 +73,8 @@ class Operator:
     folder: Path
     waits: list[timedelta] = field(default_factory=list)
     """The time that has passed between the runs."""
+    allow: str = ""
+    """The codes that each run gives as `--allow`."""
 
     @property
     def world(self):
@@ -146,7 +148,7 @@ class Operator:
         session = self.session()
         if session.cluster.managed:
             session = replace(session, records=self._records(session.cluster.paths.restore_note))
-        consent = unattended_consent([], confirm="demo")
+        consent = unattended_consent([], confirm="demo", allow=self.allow)
         return run_with_parts(session, consent, policy, lambda *shared: operation(*shared, *arguments))
 
     def _records(self, path):

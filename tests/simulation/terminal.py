@@ -85,6 +85,8 @@ class Terminal:
     folder: Path
     transcript: list[str] = field(default_factory=list)
     at_step: Callable[[str], None] = lambda title: None
+    is_script: bool = False
+    """Whether nobody is there to answer."""
 
     def run(self, line: str) -> Answer:
         out = io.StringIO()
@@ -107,6 +109,14 @@ class Terminal:
         answer = self.run(line)
         assert answer.code == 0, self.transcript[-1]
         return answer
+
+    def run_as_script(self, line: str) -> Answer:
+        """Run a command line as cron does, without a terminal."""
+        self.is_script = True
+        try:
+            return self.run(line)
+        finally:
+            self.is_script = False
 
     def edit(self, old: str, new: str) -> None:
         inventory = self.folder / "inventory.yaml"
@@ -286,9 +296,18 @@ def _connect_checks(terminal: Terminal, patch) -> None:
 
 
 def _answer_questions(terminal: Terminal, patch) -> None:
+    ask_for_yes = TerminalAsker.confirm
+    ask_for_name = TerminalAsker.confirm_by_name
+
+    def confirm(asker, question) -> bool:
+        return ask_for_yes(asker, question) if terminal.is_script else True
+
     def confirm_by_name(asker, cluster, cost) -> bool:
+        if terminal.is_script:
+            return ask_for_name(asker, cluster, cost)
         terminal.transcript.append(f"{TYPED} {cost}")
         return True
 
-    patch(TerminalAsker, "confirm", lambda asker, question: True)
+    patch(TerminalAsker, "present", property(lambda asker: not terminal.is_script))
+    patch(TerminalAsker, "confirm", confirm)
     patch(TerminalAsker, "confirm_by_name", confirm_by_name)

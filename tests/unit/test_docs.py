@@ -100,7 +100,7 @@ def test_a_row_has_the_flags_of_its_task(task):
     # A row is | `task` | purpose | flags |, and a cell may contain an escaped bar.
     (cell,) = re.findall(rf"^\| `{re.escape(task)}` \|.*?[^\\]\|(.*)\|$", manual("tasks.md"), re.M)
     # The manual's shorthand.
-    cell = cell.replace("plan flags", "`--confirm` `-y` `-n` `--diff` `--no-canary`")
+    cell = cell.replace("plan flags", "`--confirm` `--allow` `-y` `-n` `--diff` `--no-canary`")
 
     named = set(re.findall(r"`(--?[a-z][\w-]*)", cell))
     accepted, context = flags(task)

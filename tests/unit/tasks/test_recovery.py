@@ -79,7 +79,7 @@ def test_no_new_ca_where_another_backup_has_the_certificates(tmp_path: Path, is_
     assert "127.0.0.1" in run(*words, folder=tmp_path).stderr, "it goes on to the hosts"
 
 
-def test_unverified_certificate_backup_needs_the_cluster_name(tmp_path: Path) -> None:
+def test_unverified_certificate_backup_is_a_danger(tmp_path: Path) -> None:
     cluster, store = create_inventory_and_store(tmp_path)
     place = Folder(tmp_path / "backups")
     # The key that signs backups is in the store. Once the store is lost, nothing can check the signature.
@@ -95,7 +95,7 @@ def test_unverified_certificate_backup_needs_the_cluster_name(tmp_path: Path) ->
         "(it is signed, but this computer has no backups.key to check the signature)"
     )
     for words, code, message in (
-        (("-y",), exit_codes.USAGE, "to confirm, give --confirm demo"),
+        (("--confirm", "demo"), exit_codes.REFUSED, "give --confirm demo --allow unverified-backup"),
         (("-y", "--confirm", "other"), exit_codes.USAGE, "inventory.yaml, which holds the cluster demo"),
         (("--dry-run",), exit_codes.REFUSED, "a dry run writes nothing"),
     ):
@@ -103,10 +103,12 @@ def test_unverified_certificate_backup_needs_the_cluster_name(tmp_path: Path) ->
         assert process.returncode == code, process.stderr
         assert message in process.stderr
         assert not (tmp_path / "certs").exists()
-        assert (unproven in process.stderr) is (code == exit_codes.USAGE)
+        assert (unproven in process.stderr) is ("--dry-run" not in words)
 
-    # With the cluster's name, the store is restored.
-    process = run("restore", "--from", "latest", "--confirm", "demo", folder=tmp_path)
+    # Once that is allowed, the store is restored.
+    process = run(
+        "restore", "--from", "latest", "--confirm", "demo", "--allow", "unverified-backup", folder=tmp_path
+    )
     assert unproven in process.stderr
     assert "certs/demo restored" in process.stderr
     assert "127.0.0.1" in process.stderr, "it goes on to the hosts"

@@ -144,6 +144,7 @@ def test_json_has_changes_notes_and_stages() -> None:
         "dangers": [],
         "danger_codes": [],
         "confirm": False,
+        "allow": [],
         "stages": [],
     }
 

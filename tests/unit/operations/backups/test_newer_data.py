@@ -177,6 +177,8 @@ def test_after_an_accepted_backup_the_member_is_replaced_with_a_danger_and_never
     assert commands_in(expect_refusal(operator, "start").hint) == ["replace-node --name n3"]
     assert operator.advised_command() == "replace-node --name n3"
 
+    assert expect_refusal(operator, "replace-node --name n3").code == "gives-up-writes"
+    operator.allow = "gives-up-writes"
     (danger,) = operator.run_advised("replace-node --name n3").dangers
     assert "only n3 has: its database has 3 keys that n1 lacks" in danger
     assert (operator.world.holds(), operator.advised_command()) == ([SERVING] * 3, "")
@@ -266,6 +268,8 @@ def test_a_folder_that_knows_only_of_the_fall_asks_before_it_gives_up_the_member
     operator.save_backup()
     write_keys(operator)
     with in_another_folder(operator):
+        assert expect_refusal(operator, "start").code == "gives-up-writes"
+        operator.allow = "gives-up-writes"
         assert "lost writes that n3 still has" in operator.run_advised("replace-node --name n3").dangers[0]
 
 

@@ -28,6 +28,7 @@ from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.clients.delivery import deliveries, holders
 from etcdctl_remote.pki.crl import Revoked, revoke
 from etcdctl_remote.pki.generation import State
+from etcdctl_remote.values.dangers import circumstances
 from tests import exit_codes
 from tests.simulation.consent import Person
 from tests.simulation.deployment import Deployment, DeploymentFactory, ca_state
@@ -122,12 +123,14 @@ def test_without_a_terminal_a_lockout_keeps_its_exit_code_and_json_code(
 ) -> None:
     deployment = make_deployment()
     issue_certificate(deployment, tmp_path / "sql", kind="patroni")
-    # The first run reaches state 1. A rerun and a dry run are then refused in the same way.
-    for dry_run in (False, False, True):
+    # The first run reaches state 1. A rerun is refused in the same way, also with the cluster's name.
+    for confirm in ("demo", "", "demo"):
         with pytest.raises(Refused, match="The next state would lock out patroni") as caught:
-            deployment.replace_ca(dry_run=dry_run)
+            deployment.replace_ca(confirm=confirm)
         assert (caught.value.exit_code, caught.value.code) == (exit_codes.REFUSED, "refused")
+        assert "--allow locks-out" in caught.value.hint
         assert ca_state(deployment) is State.TRUST_BOTH
+    assert circumstances(deployment.replace_ca(dry_run=True).dangers) == ("locks-out",)
 
 
 @pytest.mark.slow
@@ -181,7 +184,7 @@ def test_confirmed_lockout_does_not_cover_an_application_that_appears_later(
 
 
 @pytest.mark.parametrize("begun", [False, True])
-def test_confirm_continues_without_waiting_for_applications(
+def test_allowing_lockouts_continues_without_waiting_for_applications(
     make_deployment: DeploymentFactory, tmp_path: Path, begun: bool
 ) -> None:
     deployment = make_deployment()
@@ -190,7 +193,7 @@ def test_confirm_continues_without_waiting_for_applications(
         advised_commands(deployment)  # reaches state 1
     with pytest.raises(UsageError, match="--confirm prod is not the cluster's name"):
         deployment.replace_ca(confirm="prod")
-    plan = deployment.replace_ca(confirm="demo")
+    plan = deployment.replace_ca(confirm="demo", allow="locks-out")
     # One note for the lockout by state 2, and one for that by state 3.
     assert len([note for note in plan.notes if note.startswith("will be locked out: patroni (")]) == 2
     assert not any("this run stops" in note for note in plan.notes)

@@ -72,8 +72,8 @@ def test_cas_with_lost_keys_are_replaced_without_an_outage(
 ) -> None:
     deployment = make_deployment(pki=pki)
     lose_and_rebuild_store(deployment)
-    assert deployment.replace_ca(pause="before-drop", confirm="demo")
-    assert deployment.replace_ca(confirm="demo")
+    assert deployment.replace_ca(pause="before-drop", confirm="demo", allow="locks-out")
+    assert deployment.replace_ca(confirm="demo", allow="locks-out")
     assert deployment.rotate(FORCED)
     deployment.assert_converged()
     deployment.assert_never_disrupted()
@@ -99,7 +99,7 @@ def test_store_lost_during_a_ca_replacement_is_rebuilt_and_replaceable(
     lose_and_rebuild_store(deployment)
     assert rotation.ports_being_replaced(deployment.stored_certificates) == frozenset()
     assert not deployment.deploy()
-    deployment.replace_ca(confirm="demo")
+    deployment.replace_ca(confirm="demo", allow="locks-out")
     deployment.assert_converged()
     deployment.assert_never_disrupted()
 
@@ -115,8 +115,8 @@ def test_ca_replacement_refuses_to_lock_out_unknown_applications(
     lose_and_rebuild_store(deployment)
 
     for reached, confirmed in (
-        (State.TRUST_BOTH, "--confirm demo --pause-before-drop"),
-        (State.NEW_LEAVES, "--confirm demo"),
+        (State.TRUST_BOTH, "--confirm demo --allow locks-out --pause-before-drop"),
+        (State.NEW_LEAVES, "--confirm demo --allow locks-out"),
     ):
         for _ in range(2):  # a rerun gets no further
             with pytest.raises(
@@ -133,7 +133,7 @@ def test_ca_replacement_refuses_to_lock_out_unknown_applications(
             bundle = deployment.store.root / "current" / "ca.crt"
             assert str(bundle) in caught.value.hint
             (out / "ca.crt").write_bytes(bundle.read_bytes())
-            plan = deployment.replace_ca(pause="before-drop", confirm="demo")
+            plan = deployment.replace_ca(pause="before-drop", confirm="demo", allow="locks-out")
             assert any(
                 note.startswith("will be locked out: every application that does not trust")
                 for note in plan.notes
@@ -141,7 +141,7 @@ def test_ca_replacement_refuses_to_lock_out_unknown_applications(
         else:
             shutil.rmtree(out)
             issue(deployment.cluster, IssueOptions(kind="patroni", out=str(out)), now)
-            deployment.replace_ca(confirm="demo")
+            deployment.replace_ca(confirm="demo", allow="locks-out")
         assert mutual_trust(deployment, out, "patroni") == BOTH_WAYS
 
     assert ca_state(deployment) is None
@@ -250,7 +250,7 @@ def test_added_names_must_wait_until_the_lost_ca_is_replaced(make_deployment: De
 
     # Follow that advice.
     deployment.cluster = before
-    deployment.replace_ca(confirm="demo")
+    deployment.replace_ca(confirm="demo", allow="locks-out")
     deployment.cluster = replace(before, pki=replace(before.pki, names=("db.example.org",)))
     assert deployment.rotate()
     deployment.assert_converged()

@@ -232,7 +232,7 @@ def test_revoking_an_unknown_serial_requires_the_cluster_name(
         with pytest.raises(UsageError, match=message):
             revoke(
                 deployment.session(),
-                unattended_consent(deployment.shown, confirm=confirm),
+                unattended_consent(deployment.shown, confirm=confirm, allow="unknown-serial"),
                 RevokeOptions(serial=UNKNOWN_SERIAL),
             )
     assert deployment.world.done == []
@@ -241,7 +241,7 @@ def test_revoking_an_unknown_serial_requires_the_cluster_name(
 
     assert revoke(
         deployment.session(),
-        unattended_consent(deployment.shown, confirm="demo"),
+        unattended_consent(deployment.shown, confirm="demo", allow="unknown-serial"),
         RevokeOptions(serial=UNKNOWN_SERIAL),
     )
     assert deployment.stored_certificates.revocations.serials == {UNKNOWN_SERIAL.lower()}

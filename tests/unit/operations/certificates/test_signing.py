@@ -107,11 +107,11 @@ def test_the_sealed_key_signs_a_revocation_list_only_after_confirmation(
     assert plan.notes.count(SEALED_NOTE) == 1
 
     with pytest.raises(UsageError, match="identity"):
-        revoke(sealed.session(), unattended_consent([], confirm="demo"), options)
+        revoke(sealed.session(), unattended_consent([], confirm="demo", allow="unknown-serial"), options)
     assert (sealed.world.done, sealed.stored_certificates.revocations.files) == ([], {})
 
     bring_identity_back(tmp_path)
-    revoke(sealed.session(), unattended_consent([], confirm="demo"), options)
+    revoke(sealed.session(), unattended_consent([], confirm="demo", allow="unknown-serial"), options)
     shipped = x509.load_der_x509_crl(sealed.stored_certificates.revocations.files["ca.crl"])
     assert shipped.is_signature_valid(sealed.stored_certificates.authorities.client.parsed.public_key())
     assert not sealed.deploy()

@@ -20,7 +20,7 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.installation.attached.installation import AttachedInstallation
 from etcdctl_remote.engine.rollout import pending_change
 from etcdctl_remote.engine.session.observer import Observer
-from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.diagnosis.faults import diagnose
 from etcdctl_remote.observed.diagnosis.split import describe_split
 from etcdctl_remote.observed.host.file_state import Disk
@@ -72,11 +72,13 @@ def world(desired):
     return RejoinWorld(**vars(membership_world(desired)))
 
 
-def rejoin(desired, world, by="n1", confirm="demo"):
+def rejoin(desired, world, by="n1", allow=""):
     """Run `replace-node --name n1`. `by` is the node of the new member."""
     fleet = Fleet({name: RejoinHost(name, world) for name in world.machines})
     session = replace(attached_session(desired.cluster, world), fleet=fleet)
-    return run_and_end_note(replace_node, session, unattended_consent([], confirm=confirm), "n1", by)
+    return run_and_end_note(
+        replace_node, session, unattended_consent([], confirm="demo", allow=allow), "n1", by
+    )
 
 
 def stop_n1(world):
@@ -104,11 +106,11 @@ def remove_n1(world):
 @pytest.mark.parametrize("fault", [stop_n1, empty_n1, start_n1_empty, remove_n1])
 def test_a_run_that_is_killed_at_any_step_is_finished_by_the_next(desired, world, fault, boots):
     fault(world)
-    for steps in range(rejoin(desired, deepcopy(world)).changes):
+    for steps in range(rejoin(desired, deepcopy(world), allow="serves-alone").changes):
         killed = deepcopy(world)
         killed.steps_until_kill = steps
         with pytest.raises(Crash):
-            rejoin(desired, killed)
+            rejoin(desired, killed, allow="serves-alone")
         killed.steps_until_kill = None
         if boots:
             killed.stop("n1")
@@ -117,7 +119,7 @@ def test_a_run_that_is_killed_at_any_step_is_finished_by_the_next(desired, world
         if killed.roster != world.roster:  # the killed run has changed the member list
             advice = pending_change.advice(desired.cluster, killed.observe())
             assert "`replace-node --name n1` has not finished" in advice["n1"]
-        rejoin(desired, killed)
+        rejoin(desired, killed, allow="serves-alone")
         assert_rejoined(world, killed)
 
 
@@ -136,11 +138,11 @@ def assert_rejoined(before, after):
     assert not after.stopped_api_servers | after.stale_api_servers
 
 
-def test_the_writes_of_a_member_that_serves_alone_need_the_clusters_name(desired, world):
+def test_the_writes_of_a_member_that_serves_alone_are_a_danger(desired, world):
     start_n1_empty(world)
-    with pytest.raises(UsageError):
-        rejoin(desired, world, confirm="")
-    assert "stays in /var/lib/etcd/moved-aside." in rejoin(desired, world).dangers[0]
+    with pytest.raises(Refused, match="--allow serves-alone"):
+        rejoin(desired, world)
+    assert "stays in /var/lib/etcd/moved-aside." in rejoin(desired, world, allow="serves-alone").dangers[0]
 
 
 def test_without_a_majority_a_member_that_serves_alone_is_a_split(desired, world):

@@ -229,7 +229,9 @@ def test_undo_falls_back_to_renames_if_the_data_cannot_be_rebuilt(
     deployment, world = restored_deployment(tmp_path, monkeypatch)
     world.fails[step] = problem
     shown: list[Plan] = []
-    undo.undo(deployment.session(), unattended_consent(shown, confirm="demo"), tmp_path)
+    undo.undo(
+        deployment.session(), unattended_consent(shown, confirm="demo", allow="revisions-go-back"), tmp_path
+    )
     assert world.holds() == [["first"]] * 3
     assert world.has_quorum()
     rebuild_notes, rename_notes = ("\n".join(plan.notes) for plan in shown)

@@ -34,18 +34,20 @@ from tests.unit.operations.releases.upgrades import (
 
 
 @pytest.mark.parametrize("target", ["3.5.0", "3.5.2", "3.6.0"])
-def test_upgrade_to_a_release_to_avoid_requires_the_cluster_name(
-    deploy_release: DeploymentFactory, target: str
-) -> None:
+def test_upgrade_to_a_release_to_avoid_is_a_danger(deploy_release: DeploymentFactory, target: str) -> None:
     deployment = deploy_release("3.5.37" if target == "3.6.0" else "3.4.45")
     request = upgrade_module.UpgradeRequest(Version.parse(target))
-    with pytest.raises(UsageError, match="nobody to ask"):
-        upgrade_module.upgrade(deployment.session(), unattended_consent(deployment.shown), request)
+    with pytest.raises(Refused, match="--allow known-bugs"):
+        upgrade_module.upgrade(
+            deployment.session(), unattended_consent(deployment.shown, confirm="demo"), request
+        )
     assert deployment.world.done == []  # no step has run
     (note,) = [line for line in deployment.shown[0].notes if "should be avoided" in line]
     assert "a snapshot applied during a defragmentation corrupts data (#20650)" in note
     assert upgrade_module.upgrade(deployment.session(), unattended_consent([], dry_run=True), request)
-    upgrade_module.upgrade(deployment.session(), unattended_consent([], confirm="demo"), request)
+    upgrade_module.upgrade(
+        deployment.session(), unattended_consent([], confirm="demo", allow="known-bugs"), request
+    )
     assert set(release_world(deployment).runs.values()) == {Version.parse(target)}
 
 

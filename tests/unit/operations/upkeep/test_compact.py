@@ -39,12 +39,10 @@ def add_history(deployment: Deployment) -> DatabaseWorld:
     )
 
 
-def run_compact(
-    deployment: Deployment, request: CompactRequest, *, owner: str = "", confirm: str = ""
-) -> Plan:
+def run_compact(deployment: Deployment, request: CompactRequest, *, owner: str = "", **flags) -> Plan:
     """Run `compact`. `owner` is the value of `compact_rev_key`, which a kube-apiserver writes; empty if there is none."""
     return compact(
-        database_session(deployment, owner), unattended_consent(deployment.shown, confirm=confirm), request
+        database_session(deployment, owner), unattended_consent(deployment.shown, **flags), request
     )
 
 
@@ -69,15 +67,17 @@ def test_revision_beyond_the_current_revision_is_refused(make_deployment: Deploy
     assert world.compacted == 0
 
 
-def test_cluster_compacted_by_kube_apiserver_requires_the_cluster_name(
+def test_cluster_compacted_by_kube_apiserver_is_a_danger(
     make_deployment: DeploymentFactory,
 ) -> None:
     deployment = make_deployment()
     world = add_history(deployment)
-    with pytest.raises(UsageError, match="nobody to ask"):
+    with pytest.raises(Refused, match="--allow apiserver"):
         run_compact(deployment, CompactRequest(revision=900), owner="850")
     assert world.compacted == 0
-    notes = run_compact(deployment, CompactRequest(revision=900), owner="850", confirm="demo").notes
+    notes = run_compact(
+        deployment, CompactRequest(revision=900), owner="850", confirm="demo", allow="apiserver"
+    ).notes
     assert "a kube-apiserver uses this cluster (compact_rev_key exists)" in notes[0]
     assert world.compacted == 900
 
@@ -86,11 +86,13 @@ def test_kube_apiserver_is_detected_by_its_registry_keys(make_deployment: Deploy
     deployment = make_deployment()
     world = add_history(deployment)
     session = database_session(deployment, registry=True)
-    with pytest.raises(UsageError, match="nobody to ask"):
+    with pytest.raises(Refused, match="--allow apiserver"):
         compact(session, unattended_consent(deployment.shown), CompactRequest(revision=900))
     assert world.compacted == 0
     notes = compact(
-        session, unattended_consent(deployment.shown, confirm="demo"), CompactRequest(revision=900)
+        session,
+        unattended_consent(deployment.shown, confirm="demo", allow="apiserver"),
+        CompactRequest(revision=900),
     ).notes
     assert "a kube-apiserver uses this cluster (/registry/ exists)" in notes[0]
 

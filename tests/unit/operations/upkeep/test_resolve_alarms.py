@@ -10,7 +10,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.errors import Failed, Refused, UsageError
+from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.operations.status.alarms import alarms
 from etcdctl_remote.operations.upkeep.defrag_steps import DefragLimits, DefragState
 from etcdctl_remote.operations.upkeep.resolve_alarms import (
@@ -41,11 +41,11 @@ def fill_databases(deployment: Deployment, keys: int = 500) -> DatabaseWorld:
     return world
 
 
-def run_resolve(deployment: Deployment, confirm: str = "", *, dry_run: bool = False, owner: str = "") -> Plan:
+def run_resolve(deployment: Deployment, confirm: str = "", *, owner: str = "", **flags) -> Plan:
     """Run `alarms.resolve`. `owner` is the value of `compact_rev_key`, which a kube-apiserver writes."""
     return resolve(
         database_session(deployment, owner),
-        unattended_consent(deployment.shown, confirm=confirm, dry_run=dry_run),
+        unattended_consent(deployment.shown, confirm=confirm, **flags),
     )
 
 
@@ -92,16 +92,16 @@ def test_resolve_killed_after_any_step_is_finished_by_a_rerun(make_deployment: D
         assert_space_freed(world)
 
 
-def test_cluster_used_by_kube_apiserver_requires_the_cluster_name(make_deployment: DeploymentFactory) -> None:
+def test_cluster_used_by_kube_apiserver_is_a_danger(make_deployment: DeploymentFactory) -> None:
     """Its clients have to list their keys again, so --yes is not enough."""
     deployment = make_deployment()
     world = fill_databases(deployment)
-    with pytest.raises(UsageError, match="nobody to ask"):
-        run_resolve(deployment, owner="850")
+    with pytest.raises(Refused, match="--allow apiserver"):
+        run_resolve(deployment, confirm="demo", owner="850")
     assert world.alarms
     assert any(
         "a kube-apiserver uses this cluster" in note
-        for note in run_resolve(deployment, confirm="demo", owner="850").notes
+        for note in run_resolve(deployment, confirm="demo", allow="apiserver", owner="850").notes
     )
     assert world.alarms == []
 
@@ -213,17 +213,20 @@ def test_no_member_is_blamed_if_no_majority_agrees(make_deployment: DeploymentFa
     assert world.alarms == [(WHOLE_CLUSTER, "CORRUPT")]
 
 
-def test_disarming_with_a_silent_member_requires_the_cluster_name(make_deployment: DeploymentFactory) -> None:
+def test_disarming_with_a_silent_member_is_a_danger(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     world = add_databases(deployment)
     world.alarms = [(WHOLE_CLUSTER, "CORRUPT")]
     world.databases["n3"].holds = "something else"
     world.stop("n3")
-    with pytest.raises(UsageError, match="nobody to ask"):
-        run_resolve(deployment)
+    with pytest.raises(Refused, match="--allow not-compared"):
+        run_resolve(deployment, confirm="demo")
     assert any("n3 did not respond and could not be compared" in note for note in deployment.shown[-1].notes)
     assert world.alarms
-    assert any("`replace-node --name n3`" in note for note in run_resolve(deployment, confirm="demo").notes)
+    assert any(
+        "`replace-node --name n3`" in note
+        for note in run_resolve(deployment, confirm="demo", allow="not-compared").notes
+    )
     assert world.alarms == []
 
 

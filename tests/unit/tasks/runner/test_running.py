@@ -56,6 +56,7 @@ def test_an_unreachable_host_is_a_warning(capsys: pytest.CaptureFixture[str]) ->
         "dangers": [],
         "danger_codes": [],
         "confirm": False,
+        "allow": [],
         "stages": [],
     }
     assert NOTE in printed.err

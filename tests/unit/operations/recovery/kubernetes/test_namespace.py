@@ -69,7 +69,7 @@ def test_with_encrypted_values_the_task_succeeds_exactly_if_all_is_back(kube, ob
     kube.delete_namespace()
     message = ""
     try:
-        kube.restore(backup, confirm="demo")
+        kube.restore(backup, confirm="demo", allow="unknown-encryption-key")
     except Failed as failure:
         message = failure.message
     lost = [each for key, each in before.items() if kube.etcd.objects.get(key) != each]

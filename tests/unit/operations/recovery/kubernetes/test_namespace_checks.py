@@ -95,9 +95,9 @@ def test_an_encryption_key_that_no_live_value_uses_needs_the_clusters_name(kube)
     backup = back_up_and_delete(kube, SECRET, OTHER_SECRET)
     assert kube.restore(backup, dry_run=True).dangers == ()
     kube.etcd.put(OTHER_SECRET.but(encrypted="key2"))
-    with pytest.raises(NoTerminal):
-        kube.restore(backup)
-    (danger,) = kube.restore(backup, confirm="demo").dangers
+    with pytest.raises(Refused, match="--allow unknown-encryption-key"):
+        kube.restore(backup, confirm="demo")
+    (danger,) = kube.restore(backup, confirm="demo", allow="unknown-encryption-key").dangers
     assert danger.code == "unknown-encryption-key"
     assert danger.startswith("the key aesgcm:v1:key1 encrypts 1 Secret")
 
@@ -158,7 +158,7 @@ def test_an_overwrite_that_orphans_objects_is_a_danger(kube, selection, shown_na
     shared = Stored("ConfigMap", "b", owners=(new, WEB))
     kube.etcd.put(new, claim, volume, of_claim, shared)
 
-    plan = kube.restore(backup, selection, overwrite=True, confirm="demo")
+    plan = kube.restore(backup, selection, overwrite=True, confirm="demo", allow="deletes-dependents")
 
     (danger,) = (each for each in plan.dangers if each.code == "deletes-dependents")
     assert danger.startswith("1 ConfigMap, 1 PersistentVolumeClaim will lose their owners")
@@ -178,7 +178,7 @@ def test_one_pod_that_loses_its_owner_stays_and_the_danger_names_the_safe_altern
     backup = kube.start(*OUTSIDE, *BASE, database)
     new = database.but(life="new")
     kube.etcd.put(new, pod := Stored("Pod", "db-0", owners=(new,)))
-    danger = kube.restore(backup, overwrite=True, confirm="demo").dangers[0]
+    danger = kube.restore(backup, overwrite=True, confirm="demo", allow="deletes-dependents").dangers[0]
     assert danger.startswith(
         "1 Pod will lose its owner, because `--overwrite` changes UIDs: Pod/db-0. It may"
     )
