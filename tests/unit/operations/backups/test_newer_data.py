@@ -44,10 +44,10 @@ def write_keys(operator, keys=LATER):
         operator.world.write(key)
 
 
-def expect_refusal(operator, command):
+def expect_refusal(operator, command, code="newer-data"):
     with pytest.raises(Refused) as caught:
         operator.run_advised(command)
-    assert caught.value.code == "newer-data"
+    assert caught.value.code == code
     return caught.value
 
 
@@ -177,7 +177,7 @@ def test_after_an_accepted_backup_the_member_is_replaced_with_a_danger_and_never
     assert commands_in(expect_refusal(operator, "start").hint) == ["replace-node --name n3"]
     assert operator.advised_command() == "replace-node --name n3"
 
-    assert expect_refusal(operator, "replace-node --name n3").code == "gives-up-writes"
+    expect_refusal(operator, "replace-node --name n3", "gives-up-writes")
     operator.allow = "gives-up-writes"
     (danger,) = operator.run_advised("replace-node --name n3").dangers
     assert "only n3 has: its database has 3 keys that n1 lacks" in danger
@@ -268,7 +268,7 @@ def test_a_folder_that_knows_only_of_the_fall_asks_before_it_gives_up_the_member
     operator.save_backup()
     write_keys(operator)
     with in_another_folder(operator):
-        assert expect_refusal(operator, "start").code == "gives-up-writes"
+        expect_refusal(operator, "start", "gives-up-writes")
         operator.allow = "gives-up-writes"
         assert "lost writes that n3 still has" in operator.run_advised("replace-node --name n3").dangers[0]
 
