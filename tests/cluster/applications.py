@@ -153,19 +153,6 @@ def _kubeadm_flags(node, files):
     return [*(flag for flag in flags if flag not in for_etcd), "--token-auth-file=/etc/kubernetes/tokens.csv"]
 
 
-@contextmanager
-def patroni_paused(node):
-    _toggle_pause(node, "pause")
-    yield
-    _await_patroni_cycle(node, "before the resume")  # only then has a reload given Patroni its new login
-    _toggle_pause(node, "resume")
-
-
-def _toggle_pause(node, verb):
-    answer = execute(node, 'patronictl -c /etc/sql "$1" --wait', verb)
-    assert "Success" in answer, answer  # patronictl also exits 0 if Patroni has refused
-
-
 def _await_patroni_cycle(node, when):
     """Wait until Patroni has begun and ended a cycle as the leader."""
     leading = patroni_log(node).count("the leader with the lock")

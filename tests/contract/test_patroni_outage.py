@@ -29,6 +29,8 @@ from etcdctl_remote.plan.events import Waiting
 from etcdctl_remote.plan.permit import permit_for_steps
 from etcdctl_remote.plan.quorum_gate import Risk
 from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.plan.steps.adoption import EndRecord
+from etcdctl_remote.plan.steps.auth import ChangeAuth
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from etcdctl_remote.remote.fleet import Fleet
 from tests.contract.plain_member import running_etcd, wait_for_leader
@@ -189,6 +191,17 @@ def test_a_task_that_is_refused_half_way_ends_its_pause(cluster):
         cluster.run(error=Refused("the safety check says no"))
     assert cluster.scope_in_outage.paused
     assert cluster.scope.config == CONFIG
+
+
+@pytest.mark.parametrize("killed_before", [False, True])
+def test_the_undo_of_an_adoption_ends_the_pause_while_our_user_exists(cluster, killed_before):
+    deletion = ChangeAuth("n1", "delete our user", (), cluster.connect)
+    cleanup = Plan("undo", (Stage("Delete our user", (deletion,)), Stage("Remove", (EndRecord("n1", ""),))))
+    if killed_before:
+        with pytest.raises(Crash):
+            cluster.run(error=Crash())
+    assert not cluster.run(cleanup if killed_before else RESTART.then(cleanup)).incomplete
+    assert cluster.scope_in_outage.config == CONFIG  # as seen after the last stage, before the task's end
 
 
 def test_a_rerun_with_nothing_to_do_ends_the_pause_of_a_killed_task(cluster):

@@ -11,7 +11,6 @@ from ...engine.rollout.desired_state import DesiredState
 from ...pki.generation import Generation
 from ...pki.shared_secrets import USER
 from ...values.dangers import Circumstance, Danger
-from ..patroni.patroni import PAUSE_FOR_3_4
 from .read_hosts import RunningMembers
 from .running_etcd import RunningEtcd
 
@@ -91,8 +90,6 @@ def _findings(etcd: RunningEtcd) -> Iterator[str]:
         yield f"scheduled jobs of the old installation stay as they are: {', '.join(etcd.timers)}"
     if etcd.flags.get("enable-v2") == "true":
         yield "`enable-v2` stays on, but backups hold no keys of the v2 API"
-    if etcd.version.minor_version == "3.4":
-        yield f"if Patroni uses this cluster: {PAUSE_FOR_3_4}"
     if hooks := [name for name in HOOKS if etcd.unit_property(name)]:
         yield f"{etcd.unit} has {' and '.join(hooks)}, which our unit will not run unless you add that under `service`"
     dropins = [

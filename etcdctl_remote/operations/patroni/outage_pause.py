@@ -1,5 +1,8 @@
 """Pause each scope (one Patroni cluster) before a planned outage of etcd, so that its primary keeps taking writes.
 
+To Patroni, the stop of one member of etcd 3.4 is an outage too. Such a member can answer a lease renewal with an error that
+Patroni does not retry, and Patroni then demotes its primary (its issue 3118).
+
 Dangers, and what is done about them:
 
 - The outage may be an urgent repair, which must not be held up. So a failed pause only warns, and the wait is short.
@@ -26,10 +29,9 @@ from ...observed.clients import patroni
 from ...observed.clients.patroni import PatroniScope, Scopes
 from ...plan.events import Waiting
 from ...plan.permit import Permit, disturbance
-from ...plan.quorum_gate import TEMPORARY, Risk
-from ...plan.step import Fact, LossNote, Plan, Stage
-from ...plan.steps.adoption import GiveBack, TakeOver
-from ...plan.steps.auth import ChangeAuth
+from ...plan.quorum_gate import TEMPORARY, Act, Risk
+from ...plan.step import Fact, LossNote, Plan, Stage, Step
+from ...plan.steps.adoption import TakeOver
 from ...plan.steps.keys import write_unchanged
 from ...plan.steps.reboot import Reboot
 from ...plan.unsafe_starts import hosts_to_start
@@ -41,10 +43,13 @@ MAX_WAIT_SECONDS = 30.0
 """How long to wait until Patroni's members confirm. A change of the configuration wakes them at once."""
 INTERVAL = 0.3
 _PAUSED = (
-    "is paused before the outage, so its primary keeps taking writes, but it does not fail over until this task ends. "
-    "If the task is interrupted, `start` ends the pause"
+    "is paused before the first member stops, so its primary keeps taking writes, but it does not fail over until this "
+    "task ends. If the task is interrupted, `start` ends the pause"
 )
-_BY_HAND = "run `patronictl pause --wait` before this task, and `patronictl resume` after it"
+_NOT_PAUSED = (
+    "may demote its primary. It is not paused, because it would then not start PostgreSQL on a rebooted host. If "
+    "PostgreSQL runs on other hosts, run `patronictl pause --wait` before this task, and `patronictl resume` after it"
+)
 
 
 def begins_outage(stage: Stage) -> bool:
@@ -60,13 +65,24 @@ def has_temporary_outage(plan: Plan) -> bool:
     return restores_quorum and any(map(begins_outage, plan.stages))
 
 
-def _why_no_pause(plan: Plan) -> str:
-    kinds = set(map(type, plan.steps))
-    if Reboot in kinds:
-        return f"it would then not start PostgreSQL on a rebooted host. If PostgreSQL runs on other hosts, {_BY_HAND}"
-    if kinds >= {GiveBack, ChangeAuth}:  # an undo of `adopt` that also changes etcd's auth
-        return f"this task deletes the user that would end the pause. So {_BY_HAND}"
-    return ""
+def _stops_3_4(session: Session, step: Step) -> bool:
+    """Whether a step ends the process of a member that runs etcd 3.4."""
+    if isinstance(
+        step, TakeOver
+    ):  # `adopt` has not seen the member through this session, but keeps its version
+        return session.cluster.version.minor_version == "3.4"
+    intent = disturbance(step)
+    if intent is None or intent.act not in (Act.RESTART, Act.STOP, Act.REMOVE):
+        return False
+    status = session.observer.last_seen.endpoints.get(intent.target)
+    return status is not None and status.version.startswith("3.4.")
+
+
+def _interrupts_patroni(session: Session, plan: Plan) -> bool:
+    """Whether a plan can cost Patroni its primary, and leaves a cluster in which a pause can be ended."""
+    if any(map(begins_outage, plan.stages)):
+        return has_temporary_outage(plan)
+    return any(_stops_3_4(session, step) for step in plan.steps)
 
 
 @dataclass
@@ -83,17 +99,14 @@ class PlannedOutage:
         """Decide whether the plan needs a pause, and return the notes that say so."""
         # `adopt` (`TakeOver`) has not seen the members through this session, but it is refused unless they serve.
         is_up = serving_members(self.session) or any(isinstance(step, TakeOver) for step in plan.steps)
-        if not (is_up and has_temporary_outage(plan)):
+        if not (is_up and _interrupts_patroni(self.session, plan)):
             return Plan("")
         names = ["a Patroni that uses this cluster"]
         with suppress(Failed):  # `adopt` has no certificates yet
             scopes = require_scopes(self.session, again=False)
             names = [str(scope) for scope in scopes.values() if _needs_pause(scope)]
-        if reason := _why_no_pause(plan):
-            self.notes = tuple(
-                LossNote(f"{name} may demote its primary. It is not paused, because {reason}")
-                for name in names
-            )
+        if any(isinstance(step, Reboot) for step in plan.steps):
+            self.notes = tuple(LossNote(f"{name} {_NOT_PAUSED}") for name in names)
         else:
             self.notes = tuple(Fact(f"{name} {_PAUSED}") for name in names)
             self._pause_is_due = True
@@ -101,7 +114,7 @@ class PlannedOutage:
 
     def before_stage(self, stage: Stage) -> None:
         """Pause Patroni if the outage begins with this stage."""
-        if not (self._pause_is_due and begins_outage(stage)):
+        if not (self._pause_is_due and self._begins_with(stage)):
             return
         self._pause_is_due = False
         try:
@@ -114,6 +127,9 @@ class PlannedOutage:
                 f"Patroni, if you use it, may demote its primary, because its pause is not confirmed ({obstacle}). The "
                 "task continues"
             )
+
+    def _begins_with(self, stage: Stage) -> bool:
+        return begins_outage(stage) or any(_stops_3_4(self.session, step) for step in stage.steps)
 
     def _pause(self) -> str:
         """Pause Patroni, and return which confirmations were still missing at the deadline."""

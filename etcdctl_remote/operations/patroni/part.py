@@ -6,6 +6,8 @@ from ...engine.change import ChangeRun, Part
 from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed, Problem
 from ...plan.step import Plan, Stage
+from ...plan.steps.adoption import EndRecord
+from ...plan.steps.auth import ChangeAuth
 from ...plan.steps.edit_snapshot import EditSnapshot
 from ...plan.steps.restore import replaces_data
 from .outage_pause import PlannedOutage
@@ -25,16 +27,25 @@ class PatroniPart(Part):
         self._session = session
         self._revives = revives
         self._outage = PlannedOutage(session)
+        self._deletes_our_user = False
+        self._resumed_early: Plan | None = None
 
     def forecast(self, plan: Plan) -> Plan:
+        self._deletes_our_user = _deletes_our_user(plan)
         pause = self._outage.forecast(plan)
         return with_resume_notes(self._session, pause) if self._revives and not replaces_data(plan) else pause
 
     def before_stage(self, session: ConfirmedSession, stage: Stage) -> None:
         self._outage.before_stage(stage)
+        ends_access = self._deletes_our_user and any(isinstance(step, ChangeAuth) for step in stage.steps)
+        if ends_access and self._resumed_early is None:
+            self._resumed_early = _resume(self._session, expected=self._outage.may_have_paused)
+            self._outage.may_have_paused = self._resumed_early.incomplete
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         pause_notes = Plan("", notes=self._outage.notes)
+        if self._resumed_early is not None:
+            return pause_notes.then(self._resumed_early)
         edits_snapshot = any(isinstance(step, EditSnapshot) for step in plan.steps)  # how a rebuild pauses
         expects_pause = self._outage.may_have_paused or edits_snapshot
         if self._revives and not change.asked:  # no host had to change, so no plan was shown
@@ -55,6 +66,11 @@ class PatroniPart(Part):
         if (isinstance(error, Problem) and paused) or (isinstance(error, Failed) and self._revives):
             for warning in _resume(self._session, expected=paused).notes:
                 self._session.ui.warn(warning)
+
+
+def _deletes_our_user(plan: Plan) -> bool:
+    """Whether a plan undoes an adoption with auth. Its restarts come first, and a pause must end before our user goes."""
+    return {EndRecord, ChangeAuth} <= set(map(type, plan.steps))
 
 
 def _lacks_client_host(session: Session) -> bool:

@@ -17,9 +17,7 @@ from ...observed.clients import patroni as scopes
 from ...observed.clients.patroni_search import find_scopes
 from ...observed.data import keys
 from ...observed.state import ClusterState
-from ...plan.permit import disturbance
-from ...plan.quorum_gate import Act
-from ...plan.step import LossNote, Plan
+from ...plan.step import Plan
 from ...remote.host import Command, Host
 from ...values.dangers import Circumstance, Danger
 from ..auth import admin
@@ -38,10 +36,6 @@ _RENEWS_TOKEN = Version(3, 2, 0)  # the first Patroni that logs in again when it
 _STAYS_DENIED = (
     "is denied for up to 5 minutes after any change of etcd's users, as by `add-node`, and demotes its primary "
     f"(#2911): update it to {_RENEWS_TOKEN} or later, or run `patronictl pause` until it works again"
-)
-PAUSE_FOR_3_4 = LossNote(
-    "Patroni may demote its primary if it renews its lease on a member of etcd 3.4 that is stopping (#3118): "
-    "run `patronictl pause --wait` before this task, and `patronictl resume` after it"
 )
 
 
@@ -113,15 +107,6 @@ def stale_token_warnings(session: Session) -> Plan:
         for name, patroni in read_versions(session).items()
         if patroni and patroni < _RENEWS_TOKEN
     )
-
-
-def restart_notes(session: Session, plan: Plan) -> Iterator[str]:
-    """Warn before etcd 3.4 restarts: while it stops, it answers with an error that Patroni does not retry."""
-    declared = any(client.kind == "patroni" for client in session.cluster.clients)
-    restarts = any(intent and intent.act is Act.RESTART for intent in map(disturbance, plan.steps))
-    running = [host.endpoint.version for host in session.contact.last_seen.values() if host.endpoint]
-    if declared and restarts and any(version.startswith("3.4.") for version in running):
-        yield PAUSE_FOR_3_4
 
 
 def read_versions(session: Session) -> dict[str, Version | None]:

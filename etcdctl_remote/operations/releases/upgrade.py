@@ -39,6 +39,7 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.release import CancelDowngrade, RewriteMembers
 from ...values.dangers import Circumstance, Danger
 from ..patroni import patroni
+from ..patroni.record import paused_by_us
 from . import checkpoint, leave_v2, release_change, v2_usage
 from .auth_check import check_clients, refuse_status_denied
 from .inventory_version import record_version, refuse_unfit_inventory
@@ -137,7 +138,7 @@ def _find_v2_usage(session: Session, change: ReleaseChange, state: ClusterState)
 def _tell_paused_patroni(session: Session) -> None:
     """Remind the operator of a paused Patroni: our advice for the move to the v3 API begins with a pause."""
     for scope in patroni.read_scopes(session).values():
-        if scope.paused:
+        if scope.paused and not paused_by_us(scope):
             session.ui.tell(f"→ {scope} is paused, so it does not fail over: run `patronictl resume`")
 
 

@@ -8,7 +8,6 @@ from ...engine.change import ChangeRun, Part
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
 from ...plan.step import Plan
-from ..patroni import patroni
 from . import inventory_check, old_store
 from .inventory_check import Revert
 
@@ -17,14 +16,13 @@ class WarningsPart(Part):
     """Adds warnings to the task's plan, and no steps. The constructor refuses a revert that needs `--outdated`."""
 
     def __init__(self, session: Session, policy: TaskPolicy, reverts: Sequence[Revert]) -> None:
-        self._session = session
         self._policy = policy
         self._warnings = inventory_check.warn_or_refuse(session, policy, reverts)
         if session.access.outdated_parts and policy.outdated:  # the store is old, and `--outdated` was given
             self._warnings = self._warnings.then(old_store.dangers(session))
 
     def forecast(self, plan: Plan) -> Plan:
-        return self._warnings.with_notes(patroni.restart_notes(self._session, plan))
+        return self._warnings
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         if self._warnings.dangers and self._policy.sets_recipients:

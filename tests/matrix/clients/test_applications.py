@@ -7,7 +7,6 @@ Debian's. Only what a plan advises is done by hand.
 from __future__ import annotations
 
 import time
-from contextlib import nullcontext
 
 import pytest
 
@@ -20,9 +19,6 @@ from tests.reporting import SUMMARY_LINE
 from tests.waiting import until
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone]
-
-RESTARTING = ("deploy", "rotate-certs", "restart", "upgrade")
-"""The tasks that restart members while these may still run etcd 3.4. Their plans may ask for a pause of Patroni."""
 
 
 @pytest.mark.parametrize(
@@ -50,10 +46,7 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
             """Call `before`, run a task, and assert that the applications still work."""
             since = time.time()
             before()
-            # #3118 is in the plan's warning that Patroni may demote its primary when a member of etcd 3.4 stops.
-            needs_pause = words[0] in RESTARTING and "#3118" in drive.must(lab, *words, "-n").out
-            with applications.patroni_paused(host) if needs_pause else nullcontext():
-                done = drive.must(lab, *words)
+            done = drive.must(lab, *words)
             gap = applications.assert_working(host, words[0], since)
             command = " ".join(word for word in words if word != lab.name)
             record_property(
@@ -75,7 +68,7 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
         task("rotate-certs", "--ca", "-y")
         restarted = task("restart", "-y")
         clients.assert_canary_ran(restarted)
-        assert ("#3118" in restarted.err) is (not newest)
+        assert ("is resumed" in restarted.err) is (not newest)
         task("upgrade", "--to", new_version, *confirm)
         drive.must(lab, "backup")
 
@@ -95,7 +88,9 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
             members = [lab.node(name) for name in ("n1", "n2", "n4", "n5")]
 
         # Restore and recover.
-        drive.assert_line(task("restore", "--from", "latest", *confirm), "is paused before the outage")
+        drive.assert_line(
+            task("restore", "--from", "latest", *confirm), "is paused before the first member stops"
+        )
         applications.enable_failsafe_mode(host)
         task("recover", *confirm, before=lambda: [lose_data(node) for node in members[-2:]])
 

@@ -9,6 +9,8 @@ done the step with the given title.
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
@@ -76,3 +78,39 @@ def test_the_only_member_is_restarted_while_attached_and_is_adopted(lab_factory,
         adopting.write_inventory(lab)
         assert_resumes("adopt")
         assert_resumes("adopt", "--undo")
+
+
+def test_patroni_is_paused_while_members_of_3_4_stop(lab_factory, programs, release):
+    release("3.5.37")
+    lab = lab_factory(version="3.4.23")
+    with patroni_pair.running_pair(lab, programs, declared=False) as pair, pair.keeping("pg1"):
+        kill_after(lab, "restart etcd", "restart -y")
+        assert pair.config["pause"] == "on"
+        pair.until(lambda: "does not fail over: pg1 is the primary" in advice(lab))
+        for words in (("restart",), ("upgrade", "--to", "3.5.37")):
+            drive.assert_line(drive.must(lab, *words, "-y"), "is resumed", "pg1 is the primary")
+        assert "Patroni" not in drive.must(lab, "restart", "-n").out
+
+
+def test_an_undone_adoption_of_3_4_ends_the_pause_before_it_deletes_our_user(
+    lab_factory, programs, tmp_path, monkeypatch
+):
+    # With a configuration file, etcd 3.4 leaves the gateway off, which Patroni needs.
+    installer = replace(
+        installers.INSTALLERS["percona"], version="3.4.23", settings={"enable-grpc-gateway": True}
+    )
+    lab = lab_factory(version=installer.version)
+    hosts = ",".join(f"{node.address}:2379" for node in lab.nodes)
+    section = f"etcd3:\n  hosts: {hosts}\n  username: root\n  password: secret\n"
+    monkeypatch.setenv("ROOT_PASSWORD", "secret")
+    password = ("--root-password", "env:ROOT_PASSWORD")
+    with installers.installed_cluster(lab, installer, tmp_path):
+        for command in ("user add root:secret", "user grant-role root root", "auth enable"):
+            installers.etcdctl(lab.nodes[0], installer, *command.split())
+        with (
+            patroni_pair.running_pair(lab, programs, declared=False, section=section) as pair,
+            pair.keeping("pg1"),
+        ):
+            assert adopting.inspect_hosts(lab, *password).code == 0
+            for words in (("adopt", *password), ("adopt", "--undo")):
+                drive.assert_line(drive.must(lab, *words, "-y"), "is resumed", "pg1 is the primary")

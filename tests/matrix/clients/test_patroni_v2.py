@@ -36,8 +36,7 @@ def test_the_primary_is_kept(lab_factory, programs, tmp_path):
     ):
         config_before = pair.config
         adopting.write_inventory(lab)
-        # #3118 is in the warning that Patroni may demote its primary when a member of etcd 3.4 stops.
-        assert "#3118" in drive.must(lab, "adopt", "-y").err
+        drive.must(lab, "adopt", "-y")
         adopting.edit(lab, release={"archive": releases.pattern()})
         done = drive.run(lab, *upgrade, "--confirm", lab.name)
         assert done.code == exit_codes.REFUSED, done

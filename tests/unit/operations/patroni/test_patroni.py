@@ -2,15 +2,10 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
-
 import pytest
 
 from etcdctl_remote.desired.inventory.model import Version
-from etcdctl_remote.operations.patroni.patroni import failures, restart_notes
-from etcdctl_remote.plan.step import Plan, Stage
-from etcdctl_remote.plan.steps.node import RestartEtcd, StartEtcd
-from tests.unit.desired.inventories import parse_inventory
+from etcdctl_remote.operations.patroni.patroni import failures
 
 
 @pytest.mark.parametrize(
@@ -39,25 +34,3 @@ def test_debians_build_of_etcd_counts_as_a_later_version():
     etcd = Version(3, 5, 16)
     assert list(failures(patroni, etcd, debians=False)) == []
     assert len(list(failures(patroni, etcd, debians=True))) == 1
-
-
-@pytest.mark.parametrize(
-    ("client", "etcd", "step", "times_advised"),
-    [
-        ("kind: patroni", "3.4.23", RestartEtcd, 1),
-        ("kind: patroni", "3.5.37", RestartEtcd, 0),
-        ("kind: patroni", "3.4.23", StartEtcd, 0),
-        ("prefix: /app/", "3.4.23", RestartEtcd, 0),
-    ],
-)
-def test_a_pause_is_advised_only_before_etcd_3_4_restarts_under_patroni(client, etcd, step, times_advised):
-    # All that `restart_notes` reads of the hosts: n1 runs this version of etcd, and n2 does not answer.
-    hosts = {
-        "n1": SimpleNamespace(endpoint=SimpleNamespace(version=etcd)),
-        "n2": SimpleNamespace(endpoint=None),
-    }
-    cluster = parse_inventory(extra=f"clients: {{pg: {{{client}}}}}\n")
-    session = SimpleNamespace(cluster=cluster, contact=SimpleNamespace(last_seen=hosts))
-    plan = Plan("", stages=(Stage("", steps=(step("n1"),)),))
-    lines = restart_notes(session, plan)
-    assert "".join(lines).count("`patronictl pause --wait`") == times_advised
