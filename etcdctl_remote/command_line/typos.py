@@ -9,7 +9,7 @@ from invoke.exceptions import ParseError
 from ..desired.inventory.suggest import nearest
 from ..tasks.collection import all_tasks
 
-_FLAG = re.compile(r"<Argument: (\w+)[^>]*>")
+_FLAG = re.compile(r"<\w*Argument: (\w+)[^>]*>")
 """How Invoke shows a flag in its messages: `<Argument: dry_run (d)>`, which we turn into `--dry-run`."""
 _CORE_FLAGS = ("--help", "--list", "--version", "--dry", "--debug")
 _VERBOSE = re.compile("-v+|--verbose(=.*)?")

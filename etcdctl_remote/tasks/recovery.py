@@ -70,7 +70,6 @@ def restore(
             "--undo cannot be used with --prefix, --key, --namespace, --revision or --overwrite": undo,
             "--outdated cannot be used with --prefix, --key, --namespace, --revision or --overwrite": outdated,
             "--revision and --overwrite need --prefix, --key or --namespace": not selects_keys,
-            "--prefix and --key cannot be empty": "" in (*prefix, *key),
             "--namespace cannot be used with --prefix or --key": namespace and (prefix or key),
             "give one --namespace at a time": len(namespace) > 1,
             "give either --from or --revision": bool(from_) == bool(revision),

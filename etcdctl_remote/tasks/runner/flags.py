@@ -2,6 +2,9 @@
 
 No task has a required positional argument: Invoke would take `--help` as its value and run
 the task (pyinvoke/invoke#982). For the same reason, a value that looks like a flag is refused.
+
+No flag takes an empty value. A script gives one when its variable is unset, and the task would then use the flag's default:
+another inventory, all nodes, or all keys.
 """
 
 from __future__ import annotations
@@ -10,7 +13,7 @@ import functools
 import os
 import sys
 import traceback
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
 
@@ -55,18 +58,30 @@ class NoNumber(str):
     """A value that should have been a whole number. It is refused later, once the output format is known."""
 
 
-class IntArgument(Argument):
-    """A flag that takes a whole number. Invoke's own would crash with a traceback on any other value."""
+class Empty(str):
+    """An empty value that was typed, unlike the default of a flag that was left out. It too is refused later."""
+
+
+class ValueArgument(Argument):
+    """A flag that takes a value, and marks a bad one. Invoke's own would crash with a traceback on a bad number."""
 
     @classmethod
-    def of(cls, flag: Argument) -> IntArgument:
+    def of(cls, flag: Argument) -> ValueArgument:
         """Return a copy of the flag that checks its value."""
-        return cls(names=flag.names, kind=int, default=flag.default, help=flag.help)
+        copy = cls(flag.name)
+        vars(copy).update(vars(flag))
+        # Makes Invoke demand a value of a repeatable flag too. It would ignore a last `--prefix` without one.
+        copy.raw_value = None
+        return copy
 
     def set_value(self, value: Any, cast: bool = True) -> None:
-        """Store a positive number, and any other value as `NoNumber`. Without `cast`, Invoke wants the value unchecked."""
-        is_valid = not cast or (str(value).isdecimal() and int(value) > 0)
-        super().set_value(value if is_valid else NoNumber(value), cast and is_valid)
+        """Store a value. Without `cast`, Invoke wants it unchecked."""
+        if cast and value == "":
+            super().set_value(Empty(), cast=False)
+        elif cast and self.kind is int and not (str(value).isdecimal() and int(value) > 0):
+            super().set_value(NoNumber(value), cast=False)
+        else:
+            super().set_value(value, cast)
 
 
 class ShortFlagTask(Task):  # type: ignore[type-arg]
@@ -81,10 +96,7 @@ class ShortFlagTask(Task):  # type: ignore[type-arg]
 
     def get_arguments(self, ignore_unknown_help: bool | None = None) -> list[Argument]:
         flags = super().get_arguments(ignore_unknown_help)
-        for repeatable in (flag for flag in flags if flag.kind is list):
-            # Makes Invoke demand a value. It would ignore a last `--prefix` without one, and the task would take all keys.
-            repeatable.raw_value = None
-        return [IntArgument.of(flag) if flag.kind is int else flag for flag in flags]
+        return [ValueArgument.of(flag) if flag.takes_value else flag for flag in flags]
 
 
 @contextmanager
@@ -122,20 +134,35 @@ def _problem(error: BaseException, changes: bool) -> Problem:
     )
 
 
-def refuse_flags(arguments: dict[str, object]) -> None:
-    """Refuse bad numbers, and values that look like flags (a value was forgotten, or --help came too late)."""
+def refuse_flags(arguments: Mapping[str, Any]) -> None:
+    """Refuse the values that are wrong for every task."""
     for name, value in arguments.items():
-        if isinstance(value, NoNumber):
-            raise UsageError(f"--{name.replace('_', '-')} {value}: must be a whole number, 1 or more")
-        if name in DURATION_FLAGS and isinstance(value, str) and value[1:2].isdecimal():  # such as -5d
-            continue
-        values = value if isinstance(value, list) else [value]
-        flags = [word for word in values if isinstance(word, str) and word.startswith("-") and len(word) > 1]
-        if flags and name != "command":  # the arguments for etcdctl may begin with a flag
-            raise UsageError(
-                f"--{name.rstrip('_').replace('_', '-')} was given the value {flags[0]!r}, which looks like a flag",
-                "give it a value",
-            )
+        # A repeatable flag has no empty default, so an empty item counts also if a user's own task has passed it.
+        words = [word or Empty() for word in value] if isinstance(value, list) else [value]
+        for word in words:
+            if isinstance(word, str):
+                _refuse_value(name, word)
+    choose_output(arguments.get("output", "text"))
+    parse_allowed(arguments.get("allow", ()))
+
+
+def _refuse_value(name: str, value: str) -> None:
+    flag = f"--{name.rstrip('_').replace('_', '-')}"
+    if isinstance(value, Empty):
+        raise UsageError(
+            f"{flag} was given an empty value, perhaps by a variable that is not set; nothing was run",
+            "give it a value, or leave the flag out",
+        )
+    if isinstance(value, NoNumber):
+        raise UsageError(f"{flag} {value}: must be a whole number, 1 or more")
+    if _looks_like_flag(name, value):  # a value was forgotten, or --help came too late
+        raise UsageError(f"{flag} was given the value {value!r}, which looks like a flag", "give it a value")
+
+
+def _looks_like_flag(name: str, value: str) -> bool:
+    is_for_etcdctl = name == "command"  # its arguments may begin with a flag
+    is_duration = name in DURATION_FLAGS and value[1:2].isdecimal()  # such as -5d
+    return value.startswith("-") and len(value) > 1 and not (is_for_etcdctl or is_duration)
 
 
 def choose_output(output: str) -> str:
@@ -177,8 +204,6 @@ def command(body: Body) -> ShortFlagTask:
             SIGN_OF_LIFE.shown_on(sys.stderr, os.environ),  # the elapsed time, while nothing else is shown
         ):
             refuse_flags(arguments)
-            choose_output(output)
-            parse_allowed(arguments.get("allow", ()))
             if context.config.run.dry:  # Invoke's own --dry, before the task
                 if "dry_run" not in arguments:
                     raise UsageError(

@@ -19,15 +19,9 @@ INIT = "init --cluster NAME --node NAME=ADDRESS"
 
 def choose_inventory(flag_value: str) -> Path:
     """Return the inventory to use. Raise UsageError if it is missing, a folder, or the example."""
-    from_environment = {os.environ[name] for name in _VARIABLES if os.environ.get(name)}
-    if not flag_value and len(from_environment) > 1:
-        raise UsageError(
-            f"${ENVIRONMENT} and ${FORMER_ENVIRONMENT} name different inventories: {' and '.join(sorted(from_environment))}",
-            f"choose the inventory with -i, or unset one of them: `unset {FORMER_ENVIRONMENT}`",
-        )
-    chosen = flag_value or next(iter(from_environment), "")
+    chosen = flag_value or default_inventory()
     try:
-        path = Path(chosen or DEFAULT).expanduser()
+        path = Path(chosen).expanduser()
         mode = path.stat().st_mode
     except (FileNotFoundError, NotADirectoryError):
         raise UsageError(
@@ -47,8 +41,25 @@ def choose_inventory(flag_value: str) -> Path:
 
 
 def default_inventory() -> str:
-    """Return the inventory of a task that has no `-i`."""
-    return os.environ.get(ENVIRONMENT) or os.environ.get(FORMER_ENVIRONMENT) or DEFAULT
+    """Return the inventory of a task that has no `-i`. Raise UsageError if the environment leaves that in doubt."""
+    variables = _variables()
+    for name, value in variables.items():
+        if not value:
+            raise UsageError(
+                f"${name} is set but empty, perhaps from a variable that is not set; nothing was run",
+                f"choose the inventory with -i, or give the variable a value, or run `unset {name}`",
+            )
+    paths = sorted(set(variables.values()))
+    if len(paths) > 1:
+        raise UsageError(
+            f"${ENVIRONMENT} and ${FORMER_ENVIRONMENT} name different inventories: {' and '.join(paths)}",
+            f"choose the inventory with -i, or unset one of them: `unset {FORMER_ENVIRONMENT}`",
+        )
+    return paths[0] if paths else DEFAULT
+
+
+def _variables() -> dict[str, str]:
+    return {name: os.environ[name] for name in _VARIABLES if name in os.environ}
 
 
 def inventory_flag(flag_value: str) -> str:
@@ -56,8 +67,10 @@ def inventory_flag(flag_value: str) -> str:
 
     An inventory from the environment is named too, because the variable may be set for one command only.
     """
-    from_environment = [os.environ[name] for name in _VARIABLES if os.environ.get(name)]
-    named = [flag_value, *from_environment] if flag_value else from_environment  # the first is used
+    from_environment = _variables().values()
+    named = (
+        [flag_value, *from_environment] if flag_value else list(filter(None, from_environment))
+    )  # the first is used
     if all(os.path.realpath(path) == os.path.realpath(DEFAULT) for path in named):
         return ""
     return f" -i {shlex.quote(os.path.expanduser(named[0]))}"  # noqa: PTH111 (Path's raises for an unknown user)

@@ -48,11 +48,17 @@ class Call:
         values = self.flags.get("-i", ()) if "-i" in self.task.flags else ()
         return values[0] if values else ""
 
+    @property
+    def uses_default_inventory(self) -> bool:
+        return "-i" in self.task.flags and not self.inventory
+
     def with_flag(self, flag: str, *values: str) -> Call:
         return replace(self, flags={**self.flags, flag: values})
 
-    def without_flag(self, unwanted: str) -> Call:
-        return replace(self, flags={flag: values for flag, values in self.flags.items() if flag != unwanted})
+    def without_flags(self, *unwanted: str) -> Call:
+        return replace(
+            self, flags={flag: values for flag, values in self.flags.items() if flag not in unwanted}
+        )
 
     def __str__(self) -> str:
         return shlex.join([self.task.name, *self._words()])

@@ -3,8 +3,7 @@
 Invoke gives each flag to one task, and reads any task name as the start of another task. Each rule here finds one such
 misreading and corrects the line, and the next rule judges the corrected line. All of this is pure.
 
-A doubtful line is never corrected silently. Scripts rely on what a chain of tasks means to Invoke, so only a person is
-asked; `question.py` tells a person from a script.
+A doubtful line is never corrected silently: the correction is a guess. `question.py` asks a person, and refuses a script.
 """
 
 from __future__ import annotations
@@ -59,8 +58,8 @@ def judge(typed: Line, surroundings: Surroundings) -> Doubt | None:
             line = doubt.meant
     if not reasons:
         return None
-    # People type the suggested line as printed. Without --confirm, a risky plan still asks for the cluster's name.
-    return Doubt(tuple(reasons), [call.without_flag("--confirm") for call in line])
+    # People type the suggested line as printed. Without these flags, a risky plan still asks for the cluster's name.
+    return Doubt(tuple(reasons), [call.without_flags("--confirm", "--allow") for call in line])
 
 
 def _help_with_change(line: Line, surroundings: Surroundings) -> Doubt | None:
@@ -112,19 +111,15 @@ def _partial_dry_run(line: Line, surroundings: Surroundings) -> Doubt | None:
 def _partial_inventory(line: Line, surroundings: Surroundings) -> Doubt | None:
     """Find `restart -y health -i staging.yaml`, which restarts the default cluster. The fix copies the next or last `-i`."""
     named = [call for call in line if call.inventory and call.inventory not in surroundings.default_spellings]
-    unnamed = [call for call in line if _uses_default_inventory(call)]
+    unnamed = [call for call in line if call.uses_default_inventory]
     if named and unnamed:
         meant = []
         for index, call in enumerate(line):
             nearest = next((later for later in line[index:] if later in named), named[-1])
-            meant.append(call.with_flag("-i", nearest.inventory) if _uses_default_inventory(call) else call)
+            meant.append(call.with_flag("-i", nearest.inventory) if call.uses_default_inventory else call)
         reason = f"-i applies only to {_names(named)}; {_names(unnamed)} would use {surroundings.default_inventory}"
         return Doubt((reason,), meant)
     return None
-
-
-def _uses_default_inventory(call: Call) -> bool:
-    return "-i" in call.task.flags and not call.inventory
 
 
 def _names(calls: Line) -> str:

@@ -12,10 +12,10 @@ from invoke.parser.parser import ParseResult
 from invoke.program import Program
 from invoke.tasks import Call as InvokeCall
 
-from ...console.terminal.std_streams import ensure_streams, note
+from ...console.terminal.std_streams import ensure_streams
 from ...errors import UsageError
-from ..runner.flags import ShortFlagTask, report_problems
-from ..runner.inventory_choice import default_inventory
+from ..runner.flags import ShortFlagTask, refuse_flags, report_problems
+from ..runner.inventory_choice import DEFAULT, default_inventory
 from .calls import Call, TaskFacts, call_of, task_of
 from .doubts import Line, Surroundings, judge
 
@@ -23,53 +23,46 @@ _INVOKE_EXECUTE = Program.execute  # the original, which `use_under_invoke` repl
 
 
 class WholeLineExecutor(Executor):
-    """Invoke's executor, but it ignores no typed word, and asks or warns before it runs a doubtful line."""
+    """Invoke's executor, but it ignores no typed word, and runs no task of a line that is wrong or doubtful."""
 
-    reads: Sequence[InvokeCall] = ()
-    """The line's calls of our tasks (each is a `ShortFlagTask`) that change nothing. They may run repeatedly."""
+    typed: Sequence[InvokeCall] = ()
+    """The line's calls of our tasks (each is a `ShortFlagTask`)."""
 
     def execute(self, *tasks: Any) -> dict[Any, Any]:
-        our_tasks = [context for context in tasks if isinstance(self.collection[context.name], ShortFlagTask)]
+        our_tasks = tuple(
+            context for context in tasks if isinstance(self.collection[context.name], ShortFlagTask)
+        )
         if our_tasks and self.core is not None:
             ensure_streams()
-            self.reads = self.normalize(tuple(task for task in our_tasks if not self._call(task).changes))
-            self._check(self.core, tasks)
+            self.typed = self.normalize(our_tasks)
+            line = [self._call(context) for context in tasks]
+            refuse_remainder(self.core, line)
+            if len(line) > 1:
+                with report_problems(_output_format(line)):
+                    self._check(line)
         return super().execute(*tasks)
 
     def dedupe(self, calls: list[InvokeCall]) -> list[InvokeCall]:
-        """Skip a repeated task as Invoke does, unless it only reads."""
-        return [call for index, call in enumerate(calls) if call in self.reads or call not in calls[:index]]
+        """Run our tasks as often as they were typed. Invoke would end `start stop start` with a stopped cluster."""
+        return [call for index, call in enumerate(calls) if call in self.typed or call not in calls[:index]]
 
-    def _check(self, core: ParseResult, contexts: Sequence[ParserContext]) -> None:
-        refuse_remainder(core, [self._call(context) for context in contexts])
-        line = self._without_repeated_changes(contexts)
-        # With `--dry` before the first task, no task changes anything.
-        doubt = None if self.config.run.dry else judge(line, self._surroundings(line))
-        if doubt:
-            from .question import ask_or_warn
+    def _check(self, line: Line) -> None:
+        for call in self.typed:
+            refuse_flags(call.kwargs)
+        surroundings = self._surroundings(line)
+        if self.config.run.dry:  # with `--dry` before the first task, no task changes anything
+            return
+        if doubt := judge(line, surroundings):
+            from .question import ask_or_refuse
 
-            with report_problems(_output_format(line)):
-                ask_or_warn(line, doubt)
-
-    def _without_repeated_changes(self, contexts: Sequence[ParserContext]) -> Line:
-        """Return the calls that will run, and warn of each change that `dedupe` will skip."""
-        invoke_calls = self.normalize(tuple(contexts))  # in the form that `dedupe` compares
-        line = []
-        for index, call in enumerate(map(self._call, contexts)):
-            if call.changes and self.config.tasks.dedupe and invoke_calls[index] in invoke_calls[:index]:
-                note(
-                    f"warning: `{call.task.name}` is repeated with the same flags, and runs only once; "
-                    "to run it again, use a second command line"
-                )
-            else:
-                line.append(call)
-        return line
+            ask_or_refuse(line, doubt)
 
     def _call(self, context: ParserContext) -> Call:
         return call_of(context, self.collection, self.core.unparsed if self.core else ())
 
     def _surroundings(self, line: Line) -> Surroundings:
-        default = default_inventory()
+        """Raise UsageError if a task needs the default inventory, and the environment leaves that in doubt."""
+        default = default_inventory() if any(call.uses_default_inventory for call in line) else DEFAULT
         spellings = (call.inventory for call in line if _real_path(call.inventory) == _real_path(default))
         return Surroundings(self._find_task, default, frozenset(spellings))
 

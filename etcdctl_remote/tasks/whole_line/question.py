@@ -1,4 +1,4 @@
-"""Explain a command line that may be a mistake, such as `restart -y help`. A person is asked; a script is only warned."""
+"""Explain a command line that may be a mistake, such as `restart -y help`. A person is asked; a script is refused."""
 
 from __future__ import annotations
 
@@ -13,21 +13,30 @@ from ...console.terminal.ask import TerminalAsker
 from ...console.terminal.output import Output
 from ...desired.inventory import reader
 from ...engine.session.consent import Declined
-from ...errors import Problem
+from ...errors import Problem, UsageError
 from ..runner.inventory_choice import default_inventory
 from ..runner.printed_commands import program_name
 from .calls import Call
 from .doubts import Doubt, Line
 
+_HEADLINE = "this line may not do what you meant"
 
-def ask_or_warn(line: Line, doubt: Doubt) -> None:
-    """Return if the line is to run as typed. Raise Declined if a person says no."""
+
+def ask_or_refuse(line: Line, doubt: Doubt) -> None:
+    """Return if a person wants the line to run as typed. Raise Declined after a no, and UsageError for a script."""
+    explanation = list(_explanation(line, doubt))
     with _terminal_of_person() as terminal:
-        output = Output(stderr=terminal or sys.stderr)
-        output.warn("this line may not do what you meant")
-        for text in _explanation(line, doubt):
+        if terminal is None:
+            commands = " && ".join(f"{program_name()} {call}" for call in line)
+            raise UsageError(
+                "\n".join((f"{_HEADLINE}; nothing was run", *explanation)),
+                f"if you did mean it as typed, give each task a command of its own: `{commands}`",
+            )
+        output = Output(stderr=terminal)
+        output.warn(_HEADLINE)
+        for text in explanation:
             output.note(text)
-        if terminal and not TerminalAsker(output).confirm("Run the line as you typed it?"):
+        if not TerminalAsker(output).confirm("Run the line as you typed it?"):
             raise Declined("not confirmed; nothing was changed")
 
 

@@ -74,8 +74,8 @@ def guide_reader(lab, **clients):
     """Yield a reader of a guide. Its home has a short path, because pytest's would change the layout of the output."""
     with tempfile.TemporaryDirectory(prefix="") as home:
         Path(home, "etcd").mkdir()
-        environment = {"HOME": home, "HISTFILE": "", "ETCDCTLREMOTE_INVENTORY": ""}
-        with screen(Path(home, "etcd"), rows=300, **environment) as terminal:
+        shell = "env -u ETCDCTLREMOTE_INVENTORY bash --norc --noprofile"
+        with screen(Path(home, "etcd"), rows=300, shell=shell, HOME=home, HISTFILE="") as terminal:
             yield Reader(lab, terminal, Path(home), HOSTS | clients)
 
 

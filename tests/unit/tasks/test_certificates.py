@@ -82,11 +82,10 @@ def test_all_invalid_flags_are_reported_together(
         assert mistake in stderr
 
 
-@pytest.mark.parametrize(("flag", "value"), [("--within", ""), ("--fail-within", ""), ("--within", "-5d")])
-def test_empty_or_negative_duration_is_a_usage_error(flag: str, value: str, tmp_path: Path) -> None:
-    process = run("certs", flag, value, "-o", "json", folder=tmp_path)
+def test_negative_duration_is_a_usage_error(tmp_path: Path) -> None:
+    process = run("certs", "--within", "-5d", "-o", "json", folder=tmp_path)
     assert process.returncode == exit_codes.USAGE
-    assert f"{flag} {value!r} is not a duration" in json.loads(process.stdout)["error"]
+    assert "--within '-5d' is not a duration" in json.loads(process.stdout)["error"]
 
 
 @pytest.mark.parametrize("name", ["certs", "certs.list"])

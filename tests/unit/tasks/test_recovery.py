@@ -156,7 +156,7 @@ def test_backup_of_another_cluster_needs_the_foreign_flag(tmp_path: Path) -> Non
         (("--undo", "--namespace", "shop"), "--undo cannot be used with --prefix, --key, --namespace"),
         (("--outdated", "--key", "a"), "--outdated cannot be used with --prefix, --key, --namespace"),
         ((), "restore needs a backup"),
-        (("--from", "latest", "--namespace", ""), "is not the name of a namespace"),
+        (("--from", "latest", "--prefix", ""), "--prefix was given an empty value"),
         (("--from", "latest", "--namespace", "shop/web"), "is not the name of a namespace"),
         (("--from", "latest", "--namespace", "a", "--namespace", "b"), "one --namespace at a time"),
         (("--from", "latest", "--namespace", "a", "--key", "b"), "cannot be used with --prefix or --key"),

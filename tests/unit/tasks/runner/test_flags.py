@@ -10,8 +10,10 @@ import pytest
 from invoke.config import Config
 from invoke.context import Context
 from invoke.exceptions import Exit
+from invoke.parser import Parser
 
 from etcdctl_remote.errors import Failed, Problem, Refused, Unreachable, UsageError
+from etcdctl_remote.tasks.collection import all_tasks
 from etcdctl_remote.tasks.runner.flags import (
     ENVIRONMENT,
     choose_inventory,
@@ -150,6 +152,15 @@ def test_other_values_with_dashes_are_passed_unchanged(arguments: dict[str, obje
 
     command(body)(Context(), **arguments)
     assert arrived == arguments
+
+
+def test_no_flag_of_any_task_takes_an_empty_value() -> None:
+    for context in all_tasks().to_contexts():
+        refuse_flags(context.as_kwargs)  # many defaults are empty
+        for flag in (name for name, argument in context.flags.items() if argument.takes_value):
+            (parsed,) = Parser([context]).parse_argv([context.name, flag, ""])
+            with pytest.raises(UsageError, match="was given an empty value"):
+                refuse_flags(parsed.as_kwargs)
 
 
 def test_inventory_comes_from_flag_then_environment_then_default(

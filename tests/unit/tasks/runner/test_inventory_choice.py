@@ -10,7 +10,7 @@ from invoke.context import Context
 
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.tasks.deploy import init
-from etcdctl_remote.tasks.runner.inventory_choice import choose_inventory
+from etcdctl_remote.tasks.runner.inventory_choice import choose_inventory, inventory_flag
 from tests.unit.program import ROOT
 
 REAL_INVENTORY = "cluster: demo\nversion: 3.6.14\nnodes: {n1: 10.0.0.11}\n"
@@ -103,6 +103,17 @@ def test_the_older_variable_goes_on_working(monkeypatch: pytest.MonkeyPatch, her
     assert choose_inventory("") == Path("new")
 
 
+@pytest.mark.parametrize("name", ["ETCDCTLREMOTE_INVENTORY", "ETCDCTL_REMOTE_INVENTORY"])
+def test_an_empty_variable_does_not_choose_the_default(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    Path("inventory.yaml").write_text(REAL_INVENTORY)
+    monkeypatch.setenv(name, "")
+    assert f"${name} is set but empty" in refusal_message()
+    assert choose_inventory("inventory.yaml") == Path("inventory.yaml")
+    assert inventory_flag("inventory.yaml") == " -i inventory.yaml", (
+        "printed commands would be refused without it"
+    )
+
+
 def test_inventory_given_as_a_pipe_is_not_read_early(here: Path) -> None:
     """With `-i <(sops -d inventory.yaml)`, an early read would consume the content."""
     os.mkfifo(here / "pipe")
@@ -124,6 +135,7 @@ def test_init_suggests_commands_that_use_the_new_inventory(
     path: str, variable: str, flag: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Without -i, they could deploy another cluster."""
-    monkeypatch.setenv("ETCDCTLREMOTE_INVENTORY", variable)
+    if variable:
+        monkeypatch.setenv("ETCDCTLREMOTE_INVENTORY", variable)
     init(Context(), cluster="demo", node=["n1=10.0.0.11"], inventory=path)
     assert capsys.readouterr().out.endswith(f"Next: `check{flag}`, then `deploy{flag}`.\n")

@@ -2,7 +2,7 @@
 
 Invoke runs several tasks from one line, and each flag belongs only to the task before it. So in
 `restart health -i staging.yaml`, the restart hits the default inventory. Such a line is *doubtful*: a person is asked
-before it runs, and a script gets a warning.
+before it runs, and a script is refused.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from tests.unit.program import CHECKOUT, LOADED, run
 
 INVOKE = CHECKOUT[:3]  # `python -m invoke`, which finds the tasks.py of the current folder
 QUESTION = "Run the line as you typed it? [y/N]"
-WARNING = "warning: this line may not do what you meant"
+REFUSAL = "error: this line may not do what you meant; nothing was run"
 # Invoke's parser for each task.
 CONTEXTS = {name: each for each in all_tasks().to_contexts() for name in (each.name, *each.aliases)}
 NAMES = {id(all_tasks()[name]): name for name in all_tasks().task_names}
@@ -67,6 +67,12 @@ class Outcome:
     def meant(self):
         """The line that the program suggests, without the program's name."""
         return " ".join(re.search(r"You probably meant:\s+`\S+ ([^`]*)`", self.stderr)[1].split())
+
+    @property
+    def as_typed(self):
+        """The commands that the program offers a script that meant its line, without the program's name."""
+        commands = re.search(r"a command of its own:\s+`([^`]*)`", self.stderr)[1]
+        return [command.split(maxsplit=1)[1] for command in commands.split(" && ")]
 
 
 @pytest.fixture
@@ -104,7 +110,7 @@ def run_line(line, answer=None, *, plain_invoke=False):
 
 
 class PlainExecutor(Executor):
-    """Invoke's unmodified executor, which released versions used."""
+    """Invoke's unmodified executor."""
 
 
 @pytest.mark.parametrize(
@@ -117,6 +123,7 @@ class PlainExecutor(Executor):
             "stop --confirm prod plan -i staging.yaml start health -i test.yaml",
             "stop -i staging.yaml plan -i staging.yaml start -i test.yaml health -i test.yaml",
         ),
+        ("start --confirm prod --allow locks-out deploy -n", "start -n deploy -n"),
         ("etcdctl -c 'del a' plan -i test.yaml", "etcdctl -c 'del a' -i test.yaml plan -i test.yaml"),
         ("restart -y help", "help --topic restart"),
         ("restart -y help restore", "help --topic restore"),
@@ -130,11 +137,63 @@ class PlainExecutor(Executor):
         ("may --act restart --node n1 stop", "may --act restart --node n1"),
     ],
 )
-def test_a_person_gets_the_line_that_was_meant_and_nothing_runs(folder, typed, meant):
-    outcome = run_line(typed, answer="n")
-    assert outcome.ran == []
-    assert outcome.code == exit_codes.REFUSED
-    assert outcome.meant == meant
+def test_a_person_and_a_script_get_the_line_that_was_meant_and_nothing_runs(folder, typed, meant):
+    person = run_line(typed, answer="n")
+    assert (person.ran, person.code, person.meant) == ([], exit_codes.REFUSED, meant)
+    script = run_line(typed)
+    assert (script.ran, script.code, script.meant) == ([], exit_codes.USAGE, meant)
+
+
+def test_a_script_is_told_how_to_write_what_it_typed(folder):
+    outcome = run_line("deploy --confirm prod health -i staging.yaml")
+    assert outcome.as_typed == ["deploy --confirm prod", "health -i staging.yaml"]
+    assert run_line("deploy -y -i inventory.yaml health -i staging.yaml").names == ["deploy", "health"]
+
+
+@pytest.mark.parametrize("answer", [None, "y"], ids=["script", "person"])
+@pytest.mark.parametrize(
+    ("later_task", "error"),
+    [
+        ("health -i ''", "--inventory was given an empty value"),
+        ("restart --node n1 --node ''", "--node was given an empty value"),
+        ("restart --confirm prod --allow everything", "--allow everything: no danger"),
+        ("logs --lines many", "--lines many: must be a whole number"),
+        ("health -o xml", "--output xml: unknown format"),
+    ],
+)
+def test_a_bad_value_in_a_later_task_stops_the_line_before_its_first(folder, later_task, error, answer):
+    outcome = run_line(f"deploy -y {later_task}", answer)
+    assert (outcome.ran, outcome.code) == ([], exit_codes.USAGE)
+    assert error in outcome.stderr
+
+
+def test_an_empty_variable_stops_the_line_if_any_task_lacks_its_own_inventory(folder, monkeypatch):
+    monkeypatch.setenv(ENVIRONMENT, "")
+    outcome = run_line("deploy -y -i inventory.yaml health")
+    assert (outcome.ran, outcome.code) == ([], exit_codes.USAGE)
+    assert run_line("deploy -y -i test.yaml health -i test.yaml").names == ["deploy", "health"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("program", [LOADED, CHECKOUT], ids=["installed", "invoke"])
+@pytest.mark.parametrize(
+    "line",
+    [
+        "{task} -i ''",
+        "{task} -i=",
+        "{task} --inventory ''",
+        "{task} --inventory=",
+        "-i '' {task}",
+        "--inventory= {task}",
+        "{task} audit -i ''",
+        "{task} audit -i staging.yaml",
+    ],
+)
+def test_an_empty_or_doubtful_inventory_exits_2_with_a_json_error(folder, program, line):
+    words = shlex.split(line.format(task="monitoring --out files -o json"))
+    process = run(*words, folder=folder, program=program)
+    assert (process.returncode, json.loads(process.stdout)["error_code"]) == (exit_codes.USAGE, "usage")
+    assert not (folder / "files").exists()
 
 
 def test_the_question_names_the_cluster_of_each_task(folder):
@@ -171,20 +230,9 @@ def test_an_inventory_in_a_pipe_is_left_for_its_task(folder):
     assert "only reads pipe.yaml" in run_line("restart -y health -i pipe.yaml").stderr
 
 
-def test_a_repeated_read_runs_again_and_a_repeated_change_is_skipped_with_a_warning(folder):
-    outcome = run_line("health deploy -y health deploy -y")
-    assert outcome.names == ["health", "deploy", "health"]
-    assert "`deploy` is repeated with the same flags, and runs only once" in outcome.stderr
-
-
-@pytest.mark.slow
-def test_a_repeated_change_runs_again_if_invoke_is_configured_so(folder):
-    (folder / "tasks.py").write_text("from etcdctl_remote.tasks import namespace\n")
-    twice = run("--no-dedupe", *2 * ["monitoring", "--out", "files"], folder=folder, program=INVOKE)
-    once = run("monitoring", "--out", "files", folder=folder)
-    assert twice.stdout == 2 * once.stdout
-    assert "repeated" not in twice.stderr
-    assert "files" in once.stdout
+def test_a_repeated_task_runs_as_often_as_it_was_typed(folder):
+    outcome = run_line("health start -y stop -y start -y health")
+    assert (outcome.names, outcome.stderr) == (["health", "start", "stop", "start", "health"], "")
 
 
 def test_only_the_listed_tasks_count_as_reading():
@@ -215,12 +263,12 @@ def test_a_tasks_file_of_the_user_is_judged_and_its_own_tasks_run_as_before(fold
     own = run("greet", "greet", "--", "word", folder=folder, program=INVOKE)
     assert (own.returncode, own.stdout, own.stderr) == (0, "hello\n", "")
     words = shlex.split("greet monitoring --out files audit -i staging.yaml")
-    assert WARNING in run(*words, folder=folder, program=INVOKE).stderr
+    assert REFUSAL in run(*words, folder=folder, program=INVOKE).stderr
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("program", ["etcdctl-remote", shlex.join(CHECKOUT)], ids=["installed", "invoke"])
-def test_a_real_shell_asks_for_a_typed_line_and_only_warns_in_a_script(folder, program):
+def test_a_real_shell_asks_for_a_typed_line_and_refuses_it_in_a_script(folder, program):
     if not shutil.which("tmux"):
         pytest.skip("`scripts/setup test` installs tmux")
     line = f"{program} monitoring --out files audit -i staging.yaml"
@@ -235,9 +283,9 @@ def test_a_real_shell_asks_for_a_typed_line_and_only_warns_in_a_script(folder, p
             assert not (folder / "files").exists()
         (folder / "script").write_text(f"{line}\necho done\n")
         text = terminal.run("sh script")
-    assert WARNING in text
+    assert REFUSAL in text
     assert QUESTION not in text
-    assert (folder / "files").exists()
+    assert not (folder / "files").exists()
 
 
 FLAGS = {
@@ -245,6 +293,7 @@ FLAGS = {
     "dry_run": ["-n", "--dry-run"],
     "yes": ["-y"],
     "confirm": ["--confirm prod"],
+    "allow": ["--allow locks-out"],
     "node": ["--node n1"],
     "output": ["-o text"],
 }
@@ -301,12 +350,13 @@ def test_a_doubtful_line_changes_nothing_before_the_question(folder, chain):
     declined = run_line(line, answer="n")
     assert len(by_plain_invoke.ran) == len(chain)
 
-    # A script runs all that plain Invoke runs, and at most gets a warning.
-    assert script.ran == by_plain_invoke.ran
-    assert (WARNING in script.stderr) == is_doubtful(chain)
     if not is_doubtful(chain):
-        assert (declined.ran, declined.stderr) == (by_plain_invoke.ran, "")
+        assert (script.ran, script.stderr) == (declined.ran, declined.stderr) == (by_plain_invoke.ran, "")
         return
+
+    # A script is refused, and the commands that it is offered run what it typed.
+    assert (script.ran, script.code) == ([], exit_codes.USAGE)
+    assert [call for command in script.as_typed for call in run_line(command).ran] == by_plain_invoke.ran
 
     # A person is asked once.
     assert (declined.ran, declined.code) == ([], exit_codes.REFUSED)
@@ -319,3 +369,4 @@ def test_a_doubtful_line_changes_nothing_before_the_question(folder, chain):
     assert corrected.code == 0
     assert QUESTION not in corrected.stderr
     assert "--confirm" not in declined.meant
+    assert "--allow" not in declined.meant
