@@ -60,6 +60,10 @@ class AuthStore:
                 self.roles.setdefault(name, [])
             case "role/grant", {"name": name, "perm": grant}:
                 self.roles[name].append(grant)
+            case "role/revoke", {"role": name, "key": key}:
+                self.roles[name] = [grant for grant in self.roles[name] if grant["key"] != key]
+            case "role/delete", {"role": name}:
+                del self.roles[name]
             case _:
                 raise AssertionError(f"the world knows no request {request}")
 

@@ -36,6 +36,11 @@ class Permission:
         end = key[:-1] + bytes([key[-1] + 1]) if key else b"\0"  # UTF-8 has no 0xff, so + 1 fits
         return cls(base64.b64encode(start).decode(), base64.b64encode(end).decode(), access)
 
+    def covers(self, other: Permission) -> bool:
+        """Whether this allows all that `other` does. Both are permissions on a prefix."""
+        start = base64.b64decode(self.key).removeprefix(b"\0")  # empty for all keys
+        return base64.b64decode(other.key).startswith(start) and self.access in (READWRITE, other.access)
+
     @property
     def prefix(self) -> str:
         """The first key of the range as text, or "all keys" if the range has no lower limit."""

@@ -15,6 +15,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import NoReturn, cast
 
+from ...engine.rollout.restore_state import read_restore_note_at_login
 from ...engine.session.progress import LAPTOP
 from ...engine.session.session import ConfirmedSession, Session
 from ...engine.session.task_policy import ClientUpdate
@@ -104,6 +105,8 @@ def forecast(session: Session, desired: DesiredClients, observed: ClientState) -
         title, stages, tuple(notes.notes(desired, observed, files)), left_out, incomplete=bool(left_out)
     )
     plan = plan.with_dangers(notes.dangers(desired, observed))
+    if not _has_restored_users(session):
+        plan = plan.with_dangers(notes.access_dangers(desired, observed.accounts))
     if not desired.auth or observed.accounts.enabled:
         return plan
     if observed.admin is None and observed.cluster_state.formed:
@@ -113,6 +116,12 @@ def forecast(session: Session, desired: DesiredClients, observed: ClientState) -
     elif observed.admin:
         plan = plan.then(notes.auth_lockouts(session, desired, observed, files))
     return plan.then(patroni.warnings(session, desired.cluster.version, auth=True))
+
+
+def _has_restored_users(session: Session) -> bool:
+    """Whether a rebuild is unfinished. etcd's users may then be those of a backup, whose access has ended long ago."""
+    note = read_restore_note_at_login(session)
+    return note is not None and not note.done
 
 
 def deliver(session: ConfirmedSession, update: ClientUpdate) -> dict[Place, str]:

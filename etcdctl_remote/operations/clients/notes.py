@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from ...desired.client_files import CURRENT, ENDPOINTS, PASSWORD
 from ...desired.inventory.model import ClientSpec
 from ...engine.session.session import Session
-from ...observed.clients.accounts import MARK, ROLE_PREFIX, Accounts
+from ...observed.clients.accounts import MARK, READ, Accounts
 from ...observed.clients.connections import is_this_computer, read_client_addresses
 from ...observed.clients.delivered import Delivered
 from ...observed.member import auth
@@ -26,6 +26,10 @@ from .desired import DesiredClients
 from .planner import Deliveries
 from .state import ClientState, Place, places_of
 
+AUTH_ENDS = Danger(
+    Circumstance.LETS_IN, "`auth: false` turns etcd's auth off: every client can then read and write all keys"
+)
+
 
 def notes(desired: DesiredClients, observed: ClientState, deliveries: Deliveries) -> Iterator[str]:
     """Say which clients are affected and why, what they must do themselves, and which users others have created."""
@@ -37,7 +41,6 @@ def notes(desired: DesiredClients, observed: ClientState, deliveries: Deliveries
     for place, delivered in observed.places.items():
         if delivered.deleted_mount:
             yield deleted_mount(place)
-    yield from _lost_access(desired, observed.accounts)
     yield from (f"{place} is left out: {why}" for place, why in deliveries.left_out.items())
     if not desired.auth:
         return
@@ -75,18 +78,37 @@ def deleted_mount(place: Place) -> str:
     )
 
 
-def _lost_access(desired: DesiredClients, accounts: Accounts) -> Iterator[str]:
-    """Name the prefixes that a client's role will lose. The cause may be a typo in the inventory."""
-    desired_keys = {
-        account.role: {grant.key for grant in account.permissions} for account in desired.accounts
-    }
-    if not (desired.auth and accounts.enabled):
+def access_dangers(desired: DesiredClients, accounts: Accounts) -> Iterator[Danger]:
+    """Say who loses access, or that everybody gets it. The cause may be a typo in the inventory."""
+    if desired.auth is None or not accounts.enabled:
         return
-    for role, permissions in sorted(accounts.roles.items()):
-        staying = desired_keys.get(role, ())
-        if lost := sorted(grant.prefix for grant in permissions if grant.key not in staying):
-            client = role.removeprefix(ROLE_PREFIX)
-            yield LossNote(untrusted.line(f"the client {client} LOSES its access to {', '.join(lost)}"))
+    if not desired.auth:
+        yield AUTH_ENDS
+        return
+    for name in sorted({*map(client_of, accounts.our_users)} & _known_clients(desired)):
+        if lost := _lost_access(desired, accounts, name):
+            yield Danger(Circumstance.LOCKS_OUT, untrusted.line(f"the client {name} loses {lost}"))
+
+
+def _lost_access(desired: DesiredClients, accounts: Accounts, name: str) -> str:
+    """Describe what a client that has a user may do now, and no longer afterwards; empty if it loses nothing."""
+    clients = {client.name: client for client in desired.cluster.clients}
+    account = desired.account(clients[name]) if name in clients else None
+    if account is None:
+        return "all its access"
+    if account.role == ROOT:
+        return ""
+    granted = accounts.roles.get(account.role, frozenset())
+    lost = sorted(old for old in granted if not any(new.covers(old) for new in account.permissions))
+    return ", and ".join(
+        f"its {'read' if permission.access == READ else 'write'} access to {permission.prefix}"
+        for permission in lost
+    )
+
+
+def _known_clients(desired: DesiredClients) -> set[str]:
+    """Name the clients that the inventory or the certificate store knows."""
+    return {*desired.certificates, *(client.name for client in desired.cluster.clients)}
 
 
 def dangers(desired: DesiredClients, observed: ClientState) -> Iterator[Danger]:
@@ -121,8 +143,7 @@ def _unknown_clients(desired: DesiredClients, accounts: Accounts) -> Iterator[Da
     """Warn before deleting the user of a client that neither the inventory nor the store knows: a colleague may need it."""
     if not (desired.auth and accounts.enabled):
         return
-    known_clients = {*desired.certificates, *(client.name for client in desired.cluster.clients)}
-    for name in sorted({*map(client_of, accounts.our_users)} - known_clients):
+    for name in sorted({*map(client_of, accounts.our_users)} - _known_clients(desired)):
         is_node_user = name.startswith(auth.user(""))  # the prefix of all nodes' users
         if name != ROOT and not is_node_user:
             text = (

@@ -35,7 +35,8 @@ def auth_on(life, number):
 
 @step("deploy", needs="auth", gives="!auth")
 def auth_off(life, number):
-    _deploy(life, auth=False)
+    life.edit(auth=False)
+    life.run(f"deploy {life.confirm} --allow lets-in")
 
 
 @step("deploy", needs="!clients", gives="clients")
@@ -51,7 +52,8 @@ def add_guest(life, number):
 @step("deploy certs.revoke", needs="guest !http", gives="!guest")
 def revoke_guest(life, number):
     life.model.revoked.append(access.copy_delivered_files(life, "guest"))
-    _deploy(life, clients={"guest": None})
+    life.edit(clients={"guest": None})
+    life.run(f"deploy {life.confirm} --allow locks-out")
     life.run("certs.revoke --name guest")
 
 

@@ -51,10 +51,10 @@ def test_client_unknown_to_this_folder_loses_its_access_only_with_allow(lab_fact
         refused = drive.run(old, "deploy", "--confirm", lab.name)
     assert refused.code == exit_codes.REFUSED, refused
     drive.assert_line(refused, "REVERTS", "`clients.app`")
-    drive.assert_line(refused, f"give --confirm {lab.name} --allow reverts-access (")
+    drive.assert_line(refused, f"give --confirm {lab.name} --allow locks-out --allow reverts-access (")
     assert_refused(old, "inventory-outdated", "restore", "--from", "latest", "--confirm", lab.name)
     assert declared_clients.ask(lab, lab.nodes[0], "app", "put", "/app/a", "1") == "OK"
-    run_with_confirm(old, "deploy", "--allow", "reverts-access")
+    run_with_confirm(old, "deploy", "--allow", "locks-out", "--allow", "reverts-access")
     assert "app" not in declared_clients.users(lab.nodes[0])
     # Now the first folder's inventory is the outdated one: it still has the client.
     drive.assert_fails(lab, exit_codes.REFUSED, "`clients.app` was removed", "--allow reverts-access")

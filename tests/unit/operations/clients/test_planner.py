@@ -16,7 +16,7 @@ from etcdctl_remote.observed.clients.accounts import MARK, Accounts
 from etcdctl_remote.operations.auth.admin import Admin
 from etcdctl_remote.operations.clients import planner
 from etcdctl_remote.operations.clients.desired import DesiredClients, with_logins
-from etcdctl_remote.operations.clients.notes import _lost_access
+from etcdctl_remote.operations.clients.notes import access_dangers
 from etcdctl_remote.operations.clients.state import ClientState, Place
 from etcdctl_remote.values.secret import Login, Secret
 from tests.unit.desired.inventories import parse_inventory
@@ -122,8 +122,34 @@ def test_any_task_finishes_a_change_of_passwords_once_no_host_is_behind():
     assert restriction_titles(from_old_store, replace(both, logins=frozenset({LOGIN}))) == []
 
 
-@pytest.mark.parametrize("clients", ["{app: {prefix: /ap/}}", "{ap: {prefix: /app/}}"])
-def test_a_typo_that_takes_access_away_is_reported(clients):
-    desired = replace(DESIRED, cluster=parse_inventory(extra=f"auth: true\nclients: {clients}\n"))
-    assert "the client app LOSES its access to /app/" in list(_lost_access(desired, accounts()))
-    assert list(_lost_access(DESIRED, accounts())) == []
+def with_client(client):
+    """Return the desired state of an inventory with only this client. The store knows `app`."""
+    cluster = parse_inventory(extra=f"auth: true\nclients: {{{client}}}\n")
+    return replace(DESIRED, cluster=cluster, logins={}, certificates={"app": None})
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "lost"),
+    [
+        ("app: {prefix: /app/}", "app: {prefix: /ap/}", "its write access to /app/"),
+        ("app: {prefix: /app/}", "ap: {prefix: /app/}", "all its access"),
+        ("app: {prefix: /app/}", "app: {prefix: /app/, access: read}", "its write access to /app/"),
+        ("app: {prefix: '', access: read}", "app: {prefix: /app/}", "its read access to all keys"),
+        ("app: {kind: apiserver}", "", "all its access"),
+        ("app: {prefix: /app/}", "app: {prefix: /app/}", None),
+        ("app: {prefix: /app/a/}", "app: {prefix: /app/}", None),
+        ("app: {prefix: /app/}", "app: {prefix: ''}", None),
+        ("app: {prefix: /app/, access: read}", "app: {prefix: /app/}", None),
+        ("app: {prefix: /app/}", "app: {kind: apiserver}", None),
+    ],
+)
+def test_only_an_edit_that_takes_access_away_is_a_danger(before, after, lost):
+    dangers = access_dangers(with_client(after), accounts(with_client(before)))
+    expected = [("locks-out", f"the client app loses {lost}")] if lost else []
+    assert [(danger.code, danger) for danger in dangers] == expected
+
+
+@pytest.mark.parametrize(("enabled", "codes"), [(True, ["lets-in"]), (False, [])])
+def test_auth_false_is_a_danger_only_while_auth_is_on(enabled, codes):
+    dangers = access_dangers(replace(DESIRED, auth=False), accounts(enabled=enabled))
+    assert [danger.code for danger in dangers] == codes
