@@ -4,12 +4,13 @@ The store keeps each version of the certificates as a *generation*. The nodes' c
 `rotate.py`. If the CAs differ too, every member restarts, by deploy's plan. Dangers, and what is done about them:
 
 - A CA that was dropped, maybe because its key leaked, is trusted again: the plan names it.
+- A CA is dropped, from which an application has its certificate: a danger that names the application.
 - The former leaves have expired, were revoked, or belong to a destroyed cluster: refused.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -25,8 +26,10 @@ from ...engine.session.laptop_clock import refuse_wrong_clock
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...pki import chain
 from ...pki.authority import plain_name
+from ...pki.clients.delivery import Holder, holders
 from ...pki.generation import Generation
-from ...plan.step import LossNote, Plan
+from ...plan.step import Plan
+from ...values.dangers import Circumstance, Danger
 from . import expired_ca, rotate
 
 
@@ -48,6 +51,7 @@ def roll_back(session: Session, consent: Consent) -> Plan:
     plan = with_signing_notes(plan, desired)
     title = f"roll back to the previous certificates of {cluster.name}"
     plan = replace(plan, title=title, notes=(*plan.notes, *_trust_changes(current, desired.generation)))
+    plan = plan.with_dangers(_lockouts(holders(session.certs.store().root, current, now), desired.generation))
     if not consent.dry_run:
         refuse_rejected_leaves(session, desired, state, tuple(plan.hosts))
 
@@ -74,7 +78,12 @@ def _trust_changes(current: Generation, former: Generation) -> Iterator[str]:
                 "Do not roll back if its key may have leaked"
             )
         for ca in set(chain.load(current_bundle)) - set(chain.load(former_bundle)):
-            yield LossNote(
-                f"the CA {plain_name(ca.subject)!r} will no longer be trusted, and every member restarts. "
-                "Clients with a certificate from that CA will be refused"
-            )
+            yield f"the CA {plain_name(ca.subject)!r} will no longer be trusted, and every member restarts"
+
+
+def _lockouts(applications: Iterable[Holder], former: Generation) -> Iterator[Danger]:
+    """Name the applications outside the inventory whose certificates the members would refuse after the rollback."""
+    for entry in (application.entry for application in applications):
+        if not entry.leaf.trusted_by(former.ca_bundle):
+            why = f"has a certificate from {entry.leaf.issuer!r}, which will no longer be trusted"
+            yield Danger(Circumstance.LOCKS_OUT, f"will be locked out: {entry.name} ({why})")

@@ -376,3 +376,22 @@ def test_locking_a_colleague_out_advises_a_revocation_before_any_new_files(make_
     ]
     (note,) = (note for note in deployment.shown[-1].notes if "issue new certificates for: bob" in note)
     assert "`certs.revoke --name NAME`" in note
+
+
+def test_a_rollback_that_drops_the_ca_of_an_application_is_a_danger(
+    make_deployment: DeploymentFactory,
+) -> None:
+    deployment = make_deployment()
+    issue_certificate(deployment, name="billing")
+    deployment.replace_ca(pause="before-leaves")
+    assert not deployment.rotate(back=True, dry_run=True).dangers  # billing does not use the new CA
+
+    # The operator gives up billing, and then goes back, so that the old CA is trusted again.
+    deployment.replace_ca(pause="before-drop", asker=Person(agrees=True))
+    deployment.replace_ca(asker=Person(agrees=True))
+    assert ca_state(deployment) is None
+    deployment.rotate(back=True)
+
+    with pytest.raises(Refused, match="locks-out: will be locked out: billing"):
+        deployment.rotate(back=True, confirm="demo")
+    assert ca_state(deployment) is State.NEW_LEAVES
