@@ -7,7 +7,7 @@ can never join the next cluster.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -23,11 +23,11 @@ from ...engine.session.ownership import may_change, refuse_foreign, refuse_other
 from ...engine.session.session import Session
 from ...errors import Failed, Refused
 from ...observed.diagnosis.data_loss import data_paths, describe_missing, runs_without_data
-from ...observed.state import ClusterState, Data, HostState
+from ...observed.state import ClusterState, Data, HostState, quorum
 from ...pki.generation import Generation
 from ...plan import conditions
-from ...plan.step import LossNote, Plan, Stage
-from ...values.dangers import Danger, Purpose
+from ...plan.step import Plan, Stage
+from ...values.dangers import Circumstance, Danger, Purpose
 from .past_destroys import half_moved
 from .unlisted_members import refuse_unlisted, unlisted_members, with_unlisted
 
@@ -80,7 +80,7 @@ def _with_dangers(cluster: ClusterSpec, destroy_plan: Plan, *, delete_data: bool
     ]
     if delete_data and destroy_plan.stages:
         dangers.append(Danger(Purpose.DESTROYS, DATA_DELETED))
-    return replace(destroy_plan, dangers=tuple(dangers))
+    return replace(destroy_plan, dangers=(*destroy_plan.dangers, *dangers))
 
 
 def _only_record_note(cluster: ClusterSpec, generation: Generation) -> str:
@@ -126,14 +126,15 @@ def plan(
     )
     notes = (
         note,
-        *(line for host in our_hosts.values() for line in _data_notes(cluster, host)),
+        *(line for host in our_hosts.values() for line in _kept_directories(cluster, host)),
         *kept_log_files(cluster, our_hosts),
     )
-    return Plan(
+    destruction = Plan(
         f"destroy {cluster.name}",
         tuple(stage for stage in stages if stage.steps),
         notes if running or removals else (),
     )
+    return destruction if delete_data else destruction.with_dangers(_undo_dangers(cluster, state))
 
 
 def _refuse_changed_paths(cluster: ClusterSpec, our_hosts: Mapping[str, HostState]) -> None:
@@ -149,17 +150,22 @@ def _refuse_changed_paths(cluster: ClusterSpec, our_hosts: Mapping[str, HostStat
         )
 
 
-def _data_notes(cluster: ClusterSpec, host: HostState) -> list[str]:
-    """Name the directories that stay because they may not be this cluster's, and the data that cannot be kept."""
-    notes = [
-        f"{host.node}: {path} is kept: it holds {NOT_ETCD.get(data, data)}"
-        for path, data in data_paths(cluster, host)
-        if data not in (Data.ABSENT, *OUR_DATA)
-    ]
-    if runs_without_data(cluster, host):
-        notes.append(
-            LossNote(
-                f"{host.node} is running, but {describe_missing(cluster, host)}: all its data is lost when it stops"
-            )
+def _kept_directories(cluster: ClusterSpec, host: HostState) -> Iterator[str]:
+    """Name the directories that stay because they may not be this cluster's."""
+    for path, data in data_paths(cluster, host):
+        if data not in (Data.ABSENT, *OUR_DATA):
+            yield f"{host.node}: {path} is kept: it holds {NOT_ETCD.get(data, data)}"
+
+
+def _undo_dangers(cluster: ClusterSpec, state: ClusterState) -> Iterator[Danger]:
+    """Name the members that run without their data, if too few others have theirs for `destroy --undo`."""
+    without_data = {name: host for name, host in state.hosts.items() if runs_without_data(cluster, host)}
+    with_data = {name for name, host in state.hosts.items() if host.data is Data.MEMBER} - without_data.keys()
+    if len(with_data) >= quorum(len(cluster.nodes)):
+        return
+    for name, host in sorted(without_data.items()):
+        yield Danger(
+            Circumstance.GIVES_UP_WRITES,
+            f"{name} is running, but {describe_missing(cluster, host)}: its data is lost when it stops, and "
+            "`destroy --undo` cannot bring the cluster back",
         )
-    return notes

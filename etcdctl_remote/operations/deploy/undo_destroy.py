@@ -39,6 +39,11 @@ from ..patroni import old_keys
 from ..patroni.rebuild_pause import changed_leaders, stale_leaders
 from .past_destroys import PastDestroy, destroys, read_moved_data
 
+FORMER_CA = Danger(
+    Circumstance.LOCKS_OUT,
+    "the CA of that time comes back: applications with a certificate from today's CA are locked out",
+)
+
 
 def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
     """Undo the last destroy, or that of `date`; return the plan that was carried out."""
@@ -51,8 +56,8 @@ def undo_destroy(session: Session, consent: Consent, date: str = "") -> Plan:
     if not chosen.aside:  # an interrupted undo has moved all data back already
         return _with_lost(cluster, chosen, _deploy(session, consent, chosen.nodes))
     former = session.certs.store().before_destroy(generation, chosen.cluster_id)  # its certificates
-    notes = (*_store_notes(generation, former), *_other_cluster_notes(candidates, chosen))
-    undo_plan = _with_lost(cluster, chosen, plan(cluster, state, chosen).with_notes(notes))
+    undo_plan = plan(cluster, state, chosen).then(_store_changes(generation, former))
+    undo_plan = _with_lost(cluster, chosen, undo_plan.with_notes(_other_cluster_notes(candidates, chosen)))
     undo_plan = undo_plan.then(_check_old_keys(session, candidates, chosen))
     apply.acquire_archives(session, cluster.version, state, consent.dry_run)
 
@@ -171,10 +176,12 @@ def _with_lost(cluster: ClusterSpec, destroyed: PastDestroy, plan: Plan) -> Plan
     return replace(plan.with_notes(notes), left_out=lost, incomplete=bool(lost))
 
 
-def _store_notes(generation: Generation, former: Generation) -> Iterator[str]:
-    yield from (Fact(f"the certificate store changes: {change}") for change in former.change_lines)
-    if former.ca_bundle != generation.ca_bundle:
-        yield "that brings back the CA of that time: clients need their certificates from then"
+def _store_changes(generation: Generation, former: Generation) -> Plan:
+    """Say how the certificate store goes back. Other CAs lock out the clients that have today's certificates."""
+    changes = Plan("").with_notes(
+        Fact(f"the certificate store changes: {change}") for change in former.change_lines
+    )
+    return changes if former.ca_bundle == generation.ca_bundle else changes.with_dangers([FORMER_CA])
 
 
 def _mark_step(cluster: ClusterSpec, name: str, member: Identity) -> WriteFiles:

@@ -338,17 +338,23 @@ def test_operators_files_beside_ours_stay(tmp_path: Path) -> None:
     assert set(operators_files) <= set(world.machines["n1"].paths)
 
 
-def test_plan_warns_if_a_running_members_data_is_already_gone(tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("emptied", "delete_data", "endangered"),
+    [
+        pytest.param(["n2"], False, [], id="a majority keeps its data"),
+        pytest.param(["n2", "n3"], False, ["n2", "n3"], id="too few keep theirs"),
+        pytest.param(["n2", "n3"], True, [], id="no undo is wanted"),
+    ],
+)
+def test_members_that_run_without_data_are_a_danger_if_no_undo_is_left(
+    tmp_path, emptied, delete_data, endangered
+):
     desired = desired_cluster(tmp_path)
     state = deployed_world(desired).observe(installed_paths(desired.cluster))
-    emptied = replace(state.hosts["n2"], data=Data.EMPTY)
-    destruction = plan(
-        desired.cluster,
-        replace(state, hosts={**state.hosts, "n2": emptied}),
-        DATES,
-        token=desired.generation.token,
-        delete_data=False,
+    state = replace(
+        state,
+        hosts={**state.hosts, **{name: replace(state.hosts[name], data=Data.EMPTY) for name in emptied}},
     )
-    assert destruction.notes[1:] == (
-        "n2 is running, but /var/lib/etcd is empty: all its data is lost when it stops",
-    )
+    destruction = plan(desired.cluster, state, DATES, token=desired.generation.token, delete_data=delete_data)
+    dangers = _with_dangers(desired.cluster, destruction, delete_data=delete_data).dangers
+    assert [danger.split()[0] for danger in dangers if danger.code == "gives-up-writes"] == endangered
