@@ -8,7 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ..desired.layout import Layout
-from ..plan.step import LossNote
+from ..observed.state import ClusterState
+from ..plan.step import LossNote, Plan
+from ..values.dangers import Circumstance, Danger
 from .session.session import Session
 
 FIX = "To avoid that, set `auth: true` in the inventory and run `deploy` first, which changes to JWT tokens"
@@ -16,10 +18,9 @@ AT_RESTART = LossNote(
     "etcd's auth uses simple tokens, which a member forgets when it restarts: clients with passwords must log in "
     f"again, and Patroni may demote its primary meanwhile. {FIX}"
 )
-AT_REBUILD = LossNote(
+AT_REBUILD = (
     "etcd's auth uses simple tokens, and afterwards etcd neither accepts nor rejects the old ones: clients with "
-    "passwords hang, and PostgreSQL stays read-only, until you restart them. `auth: true` in the inventory avoids that "
-    "for later runs, because it changes to JWT tokens"
+    "passwords hang, and PostgreSQL stays read-only, until you restart them"
 )
 
 
@@ -55,6 +56,14 @@ def rebuild_notes(session: Session, *, in_backup: bool | None = None) -> Iterato
             "etcd's auth is on now, but off in the backup, so every client will have access to all keys. To keep it "
             "on, set `auth: true` in the inventory first"
         )
+
+
+def stale_tokens(session: Session, state: ClusterState, *, in_backup: bool | None) -> Plan:
+    """Warn that a rebuild makes clients hang. That is a danger if they work now, and `deploy` could still prevent it."""
+    on_now = auth_seen_enabled(session)
     on_in_new_data = on_now if in_backup is None else in_backup
-    if desired_auth is not False and on_in_new_data and uses_simple_tokens(session):
-        yield AT_REBUILD
+    if session.cluster.auth is False or not (on_in_new_data and uses_simple_tokens(session)):
+        return Plan("")
+    if on_now and state.has_quorum:
+        return Plan("").with_dangers([Danger(Circumstance.LOCKS_OUT, f"{AT_REBUILD}. {FIX}")])
+    return Plan("", notes=(LossNote(AT_REBUILD),))

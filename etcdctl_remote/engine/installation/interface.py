@@ -13,7 +13,7 @@ from typing import Self
 
 from ...desired.inventory.model import ClusterSpec
 from ...observed.state import ClusterState
-from ...plan.step import Stage, Step
+from ...plan.step import Plan, Stage, Step
 from ...plan.steps.node import RestartEtcd
 from ...values.secret import Login
 from ..rollout.restore_state import MovedAside, RestoreNote
@@ -127,8 +127,8 @@ class Installation(ABC):
         return None
 
     @abstractmethod
-    def rebuild_notes(self, *, auth: bool | None) -> Iterable[str]:
-        """Say what new data means for this installation. `auth` is whether that data has auth on, if known."""
+    def rebuild_warnings(self, state: ClusterState, *, auth: bool | None) -> Plan:
+        """Return the notes and dangers of new data. `auth` is whether that data has auth on, if known."""
 
     # -- where a run is recorded ---------------------------------------------------------------
 

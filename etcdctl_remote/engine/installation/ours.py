@@ -101,10 +101,11 @@ class OurInstallation(Installation):
     def login(self) -> Login | None:
         return self.desired.generation.login
 
-    def rebuild_notes(self, *, auth: bool | None) -> Iterator[str]:
-        yield from tokens.rebuild_notes(self.session, in_backup=auth)
-        yield from _certificate_notes(self.session, self.desired)
-        yield from with_signing_notes(Plan(""), self.desired).notes
+    def rebuild_warnings(self, state: ClusterState, *, auth: bool | None) -> Plan:
+        plan = tokens.stale_tokens(self.session, state, in_backup=auth)
+        plan = plan.with_notes(tokens.rebuild_notes(self.session, in_backup=auth))
+        plan = plan.with_notes(_certificate_notes(self.session, self.desired))
+        return with_signing_notes(plan, self.desired)
 
     def read_note(self, state: ClusterState) -> RestoreNote | None:
         return restore_state.read_note(self.cluster, state)
@@ -149,11 +150,7 @@ def _certificate_notes(session: Session, desired: DesiredState) -> Iterator[str]
     name = desired.cluster.name
     stored = session.certs.load()
     if desired.generation.new_authorities:
-        yield (
-            f"there are no certificates of {name} on this computer or next to this backup: a new CA will be created, and "
-            "every client will need a new certificate. If an older backup has the certificates (*.pki.age), do not "
-            "confirm: run `certs.restore --from FILE` first"
-        )
+        yield f"there are no certificates of {name} on this computer or next to this backup: a new CA will be created"
     try:
         if stored and not session.access.proven_by_host:
             refuse_other_nodes(stored, desired.cluster)

@@ -288,7 +288,7 @@ def with_warnings(job: Rebuild, plan: Plan) -> Plan:
     if job.pause:
         plan = plan.with_notes(job.pause.notes())
         auth = None if job.pause.old.revision is None else job.pause.old.cluster.auth  # None: unreadable data
-    plan = plan.with_notes(job.installation.rebuild_notes(auth=auth))
+    plan = plan.then(job.installation.rebuild_warnings(job.state, auth=auth))
     return plan.as_outline().with_dangers(v2_dangers(job.cluster, job.state.hosts.values(), plan))
 
 

@@ -47,7 +47,7 @@ from . import backup_checks, other_members, rebuild, resume, revisions
 from .better_copies import better_copy_notes
 from .hints import UNDO_HINT, hint_on_failure
 from .rebuild import Rebuild
-from .restore_certificates import refuse_new_ca_for, restore_certificates
+from .restore_certificates import new_ca_dangers, refuse_new_ca_for, restore_certificates
 from .trial_restore import trial_notes, trial_restore
 from .verify_members import edited_content
 
@@ -98,6 +98,7 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
         pause=Pause.of(session, keys_in_backup.result(), folder),
     )
     restore_plan = plan(job, backup, trial).with_notes(better_copies.result())
+    restore_plan = restore_plan.with_dangers(new_ca_dangers(session, backup))
     confirm_and_execute(
         session,
         consent,

@@ -6,11 +6,13 @@ the operator must confirm with the cluster's name.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from datetime import UTC, datetime
 
 from ...backups.certificates import Certificates, find_certificates
 from ...desired.inventory.model import CaKeySpec, ClusterSpec
 from ...engine.session.consent import Consent
+from ...engine.session.session import Session
 from ...errors import Refused
 from ...pki.keyring import Keyring
 from ...pki.store import Store
@@ -46,6 +48,18 @@ def restore_certificates(cluster: ClusterSpec, backup: FetchedBackup, consent: C
         consent.obtain(Plan(danger, dangers=(Danger(Circumstance.UNVERIFIED_BACKUP, danger),)))
     keys = Keyring(CaKeySpec(identity=cluster.backup.identity))
     return certs_restore.restore(cluster, store, backup.pki, keys, datetime.now(UTC), moving=True)
+
+
+def new_ca_dangers(session: Session, backup: FetchedBackup) -> Iterator[Danger]:
+    """Warn if this cluster's own backup comes back under a new CA. Foreign data has no clients here yet."""
+    cluster = session.cluster
+    is_own = backup.manifest is not None and backup.manifest.cluster == cluster.name
+    if is_own and cluster.managed and session.certs.load() is None:
+        yield Danger(
+            Circumstance.LOCKS_OUT,
+            "every application is locked out until it has a certificate from the new CA. If you have a copy of the "
+            "certificate store, run `certs.restore --from FILE` first",
+        )
 
 
 def refuse_new_ca_for(cluster: ClusterSpec, copy: HostCopy) -> None:

@@ -16,6 +16,7 @@ from etcdctl_remote.lab.model import each
 from tests import exit_codes
 from tests.cluster import declared_clients as clients
 from tests.cluster import drive, secrets
+from tests.cluster.folders import assert_refused, run_with_confirm
 from tests.waiting import until
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -92,7 +93,9 @@ def restore_a_backup_from_before_auth(lab):
 def narrow_access_and_turn_auth_off(lab):
     n1 = lab.nodes[0]
     clients.declare(lab, auth=True, app={**DECLARED["app"], "prefix": "/app/"})
-    drive.deploy(lab)
+    assert_refused(lab, "locks-out", "deploy", "--confirm", lab.name)
+    assert "permission denied" not in clients.ask(lab, n1, "app", "get", "/other/a")
+    run_with_confirm(lab, "deploy", "--allow", "locks-out")
     assert "permission denied" in clients.ask(lab, n1, "app", "get", "/other/a")
     assert clients.users(n1) == ["app", "etcdctl-n1", "etcdctl-n2", "etcdctl-n3", "root", "theirs"]
 
@@ -101,7 +104,8 @@ def narrow_access_and_turn_auth_off(lab):
     drive.assert_converged(lab)
 
     clients.declare(lab, auth=False, app=DECLARED["app"])
-    drive.deploy(lab)
+    assert_refused(lab, "lets-in", "deploy", "--confirm", lab.name)
+    run_with_confirm(lab, "deploy", "--allow", "lets-in")
     auth_is_on, _ = clients.auth_state(n1)
     assert not auth_is_on
     assert clients.users(n1) == ["theirs"]
@@ -136,7 +140,9 @@ def test_tasks_create_the_users_that_auth_by_hand_lacks(lab_factory, version):
     drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
     drive.must(lab, "replace-node", "--name", "n3", "--with", "n4", "-y")
     assert clients.users(n1) == ["etcdctl-n1", "etcdctl-n2", "etcdctl-n4", "root"]
-    drive.assert_line(drive.must(lab, "restore", "--from", "latest", *confirm), "simple tokens", "read-only")
+    restore = ("restore", "--from", "latest", *confirm)
+    assert "simple tokens" in assert_refused(lab, "locks-out", *restore)["error"]
+    drive.assert_line(drive.must(lab, *restore, "--allow", "locks-out"), "simple tokens", "read-only")
     assert clients.users(lab.node("n4")) == ["etcdctl-n1", "etcdctl-n2", "etcdctl-n4", "root"]
     drive.assert_converged(lab)
 

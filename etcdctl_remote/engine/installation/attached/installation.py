@@ -9,7 +9,7 @@ from typing import Self, cast
 
 from ....errors import Refused, mark_unchanged
 from ....observed.state import AllLinks, ClusterState, Data, HostState
-from ....plan.step import Stage, Step
+from ....plan.step import Plan, Stage, Step
 from ....plan.steps.api_server import StartApiServer, StopApiServer
 from ....plan.steps.install import InstallRelease
 from ....plan.steps.node import Remove, RestartByRunner
@@ -157,7 +157,10 @@ class AttachedInstallation(Installation):
         )
         stop_checks.refuse_ambiguous([self.member(state, name) for name in self.members])
 
-    def rebuild_notes(self, *, auth: bool | None) -> Iterator[str]:
+    def rebuild_warnings(self, state: ClusterState, *, auth: bool | None) -> Plan:
+        return Plan("").with_notes(self._rebuild_notes(auth=auth))
+
+    def _rebuild_notes(self, *, auth: bool | None) -> Iterator[str]:
         if auth:
             yield "this data has etcd's auth on, with the passwords of its time: tasks then need that root password"
         has_static_pod = any(isinstance(member.etcd.runner, StaticPod) for member in self.members.values())
