@@ -123,9 +123,9 @@ class Detail(str):
 
 
 class LossNote(str):
-    """A note on data, access or service that the plan can cost. It is shown last, with the plan's dangers.
+    """A warning that is no danger, and needs no more than a yes. It is shown last, with the plan's dangers.
 
-    Unlike a danger, it does not make the plan ask for the cluster's name.
+    Its harm is the plain purpose of the task, or we cannot see whether it happens, or it restates a danger or a risk.
     """
 
     restates: str

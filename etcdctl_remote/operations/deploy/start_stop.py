@@ -171,7 +171,7 @@ def plan_start(
         _left_out_note(name, why, state, runs=name in still_voting) for name, why in sorted(left_out.items())
     ]
     notes += [f"{name} {why}" for name in down if (why := describe_cause(cluster, state, name))]
-    notes += [_first_start_note(name) for name in down if name in new]
+    notes += [f"{name} has never run, and starts as a new member" for name in down if name in new]
     unhealthy = []
     if not down:  # there is nothing to start, so say why a running member does not serve
         unhealthy = [why for name, why in unhealthy_notes(cluster, state).items() if name in startable]
@@ -245,12 +245,6 @@ def _left_out_note(name: str, why: str, state: ClusterState, *, runs: bool) -> s
     elif name in state.unreachable and name not in state.foreign_hosts:
         why += "; it may or may not be running. Make the host reachable, then run `start` again"
     return f"{name} is not started: {why}"
-
-
-def _first_start_note(name: str) -> LossNote:
-    return LossNote(
-        f"{name} has no data, and starts as a new member. If it ever had data, do not confirm: see `status`"
-    )
 
 
 def _why_not_to_start(state: ClusterState, host: HostState) -> str:
