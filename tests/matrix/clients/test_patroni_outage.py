@@ -83,12 +83,13 @@ def test_the_only_member_is_restarted_while_attached_and_is_adopted(lab_factory,
 def test_patroni_is_paused_while_members_of_3_4_stop(lab_factory, programs, release):
     release("3.5.37")
     lab = lab_factory(version="3.4.23")
-    with patroni_pair.running_pair(lab, programs, declared=False) as pair, pair.keeping("pg1"):
+    with patroni_pair.running_pair(lab, programs, declared=True) as pair, pair.keeping("pg1"):
         kill_after(lab, "restart etcd", "restart -y")
         assert pair.config["pause"] == "on"
         pair.until(lambda: "does not fail over: pg1 is the primary" in advice(lab))
-        for words in (("restart",), ("upgrade", "--to", "3.5.37")):
-            drive.assert_line(drive.must(lab, *words, "-y"), "is resumed", "pg1 is the primary")
+        for line in ("restart", "rotate-certs --ca", "replace-node --name n3", "upgrade --to 3.5.37"):
+            done = drive.must(lab, *line.split(), "--confirm", lab.name)
+            drive.assert_line(done, "is resumed", "pg1 is the primary")
         assert "Patroni" not in drive.must(lab, "restart", "-n").out
 
 
