@@ -202,10 +202,9 @@ def certs_revoke(
     """Revoke a certificate.
 
     This cannot be undone. The task succeeds only after it has seen every
-    member reject the certificate. The first revocation for a port restarts
-    the members one at a time; later ones need no restart. For a serial that
-    the certificate store does not know, you must type the cluster's name;
-    --yes is not enough.
+    member reject the certificate. It restarts the members one at a time, which
+    closes the certificate's open connections. For a serial that the certificate
+    store does not know, you must type the cluster's name; --yes is not enough.
 
     Example: `etcdctl-remote certs.revoke --name billing`
     """
@@ -221,7 +220,7 @@ def certs_revoke(
     refuse_bad_input(path, options)
     revoke = functools.partial(operation, options=options)
     journal_flags = {"name": name, "serial": serial, "crl": bool(crl)}
-    on_success = "on new connections, every member rejects the revoked certificate and accepts a valid one"
+    on_success = "every member rejects the revoked certificate and accepts a valid one"
     store = StoreUse.IMPORTS_REVOCATIONS if crl else StoreUse.INSTALLS
     policy = TaskPolicy("certs.revoke", store=store, clients=None)
     run_and_report(policy, revoke, flags, on_success, journal_flags=journal_flags)

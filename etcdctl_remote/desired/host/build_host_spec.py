@@ -117,8 +117,7 @@ def flags(cluster: ClusterSpec, node: NodeSpec, membership: Membership) -> dict[
         owned["wal-dir"] = cluster.paths.wal_dir
     if metrics := listeners.metrics_urls(cluster, node):
         owned["listen-metrics-urls"] = ",".join(metrics)
-    # etcd refuses all connections while a configured revocation list is missing. Only the flags are in
-    # the digest, because etcd reads the list itself at each connection.
+    # etcd refuses all connections while a configured revocation list is missing.
     owned |= {flag: f"{pki}/{name}" for flag, name in REVOCATION_LISTS.items() if name in membership.pki}
     if Layout.TOKEN_KEY in membership.pki and "auth-token" not in node.settings:
         owned["auth-token"] = f"jwt,priv-key={pki}/{Layout.TOKEN_KEY},sign-method=ES256"
@@ -156,7 +155,18 @@ def digest(
     }
     if build:  # added only if set, because a new key in the digest restarts every cluster
         read_at_start["build"] = build
-    return _sha256(json.dumps(read_at_start, sort_keys=True).encode())
+    whole = _sha256(json.dumps(read_at_start, sort_keys=True).encode())
+    suffix = revocation_suffix(pki)
+    return whole[len(suffix) :] + suffix  # always as long as a SHA-256
+
+
+def revocation_suffix(pki: Pki) -> str:
+    """Return the end of the digest, which names the revocation lists; empty if there are none.
+
+    etcd reads a list at each new connection, but only a restart closes the open ones of a revoked certificate.
+    """
+    lists = {name: pki[name] for name in REVOCATION_LISTS.values() if name in pki}
+    return generation(lists) if lists else ""
 
 
 def generation(pki: Pki) -> str:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 
-from ...desired.host.build_host_spec import REVOCATION_LISTS
+from ...desired.host.build_host_spec import REVOCATION_LISTS, revocation_suffix
 from ...desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
@@ -67,17 +67,6 @@ def switch(
         probed_nodes=(node.name,),
         kind=StageKind.SWITCH_CERTIFICATES,
     )
-
-
-def with_revocation_titles(plan: Plan) -> Plan:
-    """Retitle the stages of a plan that changes only the revocation lists."""
-
-    def retitle(stage: Stage) -> Stage:
-        if stage.kind is not StageKind.SWITCH_CERTIFICATES:
-            return stage
-        return replace(stage, title=f"Switch {stage.hosts[0]} to its new list of revoked certificates")
-
-    return replace(plan, stages=tuple(map(retitle, plan.stages)))
 
 
 def switched_members(plan: Plan) -> tuple[str, ...]:
@@ -188,6 +177,13 @@ def lists_in_use(state: ClusterState) -> dict[str, list[str]]:
         for name, host in state.hosts.items()
         if host.unit.running and host.unit.flags
     }
+
+
+def started_before_revocation(generation: Generation, state: ClusterState) -> list[str]:
+    """Name the running members that were not started with the store's lists of revoked certificates."""
+    suffix = revocation_suffix(generation.revocations.files)
+    digests = {name: host.unit.digest for name, host in state.hosts.items() if host.unit.running}
+    return [name for name, digest in digests.items() if digest and not digest.endswith(suffix)]
 
 
 def _lists_in(flags: Collection[str]) -> list[str]:

@@ -1,13 +1,12 @@
 """Revoke certificates, and verify that every member refuses them before reporting success.
 
-Revocations are stored and uploaded with the nodes' certificates (the `Generation`). etcd learns only at
-startup that there is a list, so the first list of a port restarts every member, one at a time. From then on
-etcd reads the list at each connection. Dangers, and what is done about them:
+Revocations are stored and uploaded with the nodes' certificates (the `Generation`). Dangers, and what is done about them:
 
 - etcd refuses every connection while the list is missing or unreadable: the list is parsed before it is
   uploaded, it is installed before the flag, and nodes get it one by one.
 - A member whose own certificate is revoked is cut off: refused.
-- An open connection stays open: the plan says so.
+- An open connection outlives its certificate: every new list restarts the members, one at a time.
+- A restart may have to wait, or be impossible: members that already read a list get the new one first.
 """
 
 from __future__ import annotations
@@ -16,35 +15,29 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...engine.confirmation import check_dry_run, confirm_and_execute
+from ...engine.confirmation import check_dry_run, confirm_and_execute, refuse_unfinishable
 from ...engine.rollout import apply, planner, switch_certificates
 from ...engine.rollout.checks.quorum_refusals import lost_quorum
-from ...engine.rollout.desired_state import DesiredState
+from ...engine.rollout.desired_state import DesiredState, as_paths, runs_outdated
 from ...engine.rollout.plan_notes import ENCRYPTED_KEY_NOTE, with_signing_notes
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
-from ...errors import Refused
+from ...errors import Failed, Refused
 from ...observed.state import ClusterState
 from ...pki import crl
 from ...pki.crl import Revocations, ToRevoke
 from ...pki.generation import Generation
 from ...pki.keyring import Sealed
-from ...plan.step import Plan
+from ...plan.step import Plan, Stage, StageKind
 from ...values.dangers import Circumstance, Danger
 from ..clients import endpoint_change
 from .revocation_check import verify_revocation
 from .revocation_targets import RevokeOptions, build_revocations, find_targets, with_listed_ports
 
-OPEN = (
-    "connections that are already open keep working: to close them, "
-    "stop the program that uses the certificate, or restart "
-    "the members one at a time"
-)
 RESTARTS = (
-    "the first revocation list of a port restarts every member once, one at a time, "
-    "because etcd enables a list only at startup; "
-    "later lists need no restart"
+    "every member restarts, one at a time, which closes the open connections of the revoked certificate"
 )
+NO_RESTARTS = "the members cannot restart now, so the open connections of the revoked certificate stay open"
 UNKNOWN = (
     "no certificate with this serial is known: check it with `openssl x509 -noout -serial`. "
     "If it is mistyped, "
@@ -79,6 +72,10 @@ def revoke(session: Session, consent: Consent, options: RevokeOptions) -> Plan:
         check_dry_run(session, planned, state)
         return planned.with_notes(coverage)
 
+    obstacle = _obstacle_to_restarts(session, planned, state)
+    if obstacle:
+        planned = _without_restarts(planned)
+
     def install_lists(session: ConfirmedSession) -> Plan:
         signed, signed_plan = desired, planned
         if needs_sealed_key:  # the plan's list had a stand-in signer: the real key is decrypted only now
@@ -88,6 +85,9 @@ def revoke(session: Session, consent: Consent, options: RevokeOptions) -> Plan:
             signed = apply.sign_certificates(session, signed)
             signed_plan = plan(signed, state, before, targets)
             apply.check_leaves(session, signed, state, signed_plan)
+        if obstacle:
+            apply.save_and_execute(session, signed, state, _without_restarts(signed_plan))
+            raise _not_restarted(obstacle)
         apply.converge(session, signed, state, signed_plan)
         return signed_plan
 
@@ -101,6 +101,32 @@ def revoke(session: Session, consent: Consent, options: RevokeOptions) -> Plan:
     if planned and coverage:  # the notes of an empty plan are shown with its result
         session.ui.warn(coverage[0])
     return planned.with_notes(coverage)
+
+
+def _obstacle_to_restarts(session: Session, planned: Plan, state: ClusterState) -> Refused | None:
+    """Return why the members cannot restart now. None also if the plan is of no use without its restarts."""
+    if not _without_restarts(planned):
+        return None
+    try:
+        refuse_unfinishable(session, planned, state)
+        check_dry_run(session, planned, state)
+    except Refused as refusal:
+        return refusal
+    return None
+
+
+def _without_restarts(planned: Plan) -> Plan:
+    switches = tuple(stage for stage in planned.stages if stage.kind is StageKind.SWITCH_CERTIFICATES)
+    notes = tuple(NO_RESTARTS if note == RESTARTS else note for note in planned.notes)
+    return replace(planned, stages=switches, notes=notes)
+
+
+def _not_restarted(obstacle: Refused) -> Failed:
+    return Failed(
+        f"the list is installed, but the revoked certificate's open connections still work: {obstacle.what}",
+        "fix what `status` reports, then run `deploy`, which restarts the members",
+        obstacle.hosts,
+    )
 
 
 def _coverage(session: Session, name: str, targets: Sequence[ToRevoke]) -> str:
@@ -130,15 +156,34 @@ def plan(desired: DesiredState, state: ClusterState, before: Generation, targets
             "run `deploy`, then run the task again",
         )
     title = f"revoke {', '.join(map(str, targets))} in {desired.cluster.name}"
-    planned = replace(planner.plan(desired, state), title=title)
+    switches, switched = _switch_lists(desired, state, before)
+    rollout = planner.plan(desired, switched)
+    planned = replace(rollout, title=title, stages=(*switches, *rollout.stages))
     if not planned:
         imports_list = desired.generation.revocations != before.revocations
         return planned.with_notes([KNOWN_THERE]) if imports_list else planned
     planned = replace(planned, dangers=_unknown_serial_dangers(desired, state, targets))
-    notes = (*planned.dangers, *planned.notes, RESTARTS, OPEN, *_client_warnings(desired, targets))
-    if drift:
-        return replace(planned, notes=(*notes, DRIFT))
-    return replace(switch_certificates.with_revocation_titles(planned), notes=notes)
+    notes = (*planned.dangers, *planned.notes, RESTARTS, *_client_warnings(desired, targets))
+    return replace(planned, notes=(*notes, DRIFT) if drift else notes)
+
+
+def _switch_lists(
+    desired: DesiredState, state: ClusterState, before: Generation
+) -> tuple[list[Stage], ClusterState]:
+    """Give the new lists to the members that already read one. Return these stages, and the state after them."""
+    stages = []
+    hosts = dict(state.hosts)
+    for name, host in state.serving.items():
+        node = desired.cluster.node(name)
+        present = replace(desired, generation=before).spec(node, host, formed=True)
+        if not before.revocations.files or runs_outdated(present, host.unit):
+            continue  # it gets its files with its restart
+        certificates, _ = switch_certificates.split_off_pki(desired, desired.spec(node, host, formed=True))
+        if steps := switch_certificates.write_steps(desired, certificates, host):
+            stage = switch_certificates.switch(desired, node, steps, list(state.serving))
+            stages.append(replace(stage, title=f"Switch {name} to its new list of revoked certificates"))
+            hosts[name] = replace(host, paths={**host.paths, **as_paths(certificates)})
+    return stages, replace(state, hosts=hosts)
 
 
 def _client_warnings(desired: DesiredState, targets: Sequence[ToRevoke]) -> Iterator[str]:

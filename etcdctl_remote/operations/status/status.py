@@ -41,6 +41,7 @@ from .auth_faults import AuthFindings, ask_about_auth, not_checked
 from .connection_faults import connection_faults
 from .connection_report import ConnectionFaults, PriorFindings
 from .during_restore import advise_during_restore
+from .open_access import unfinished_revocation
 from .own_installation import not_ours, with_own_advice
 from .rejected_clients import rejected_clients
 from .stop_signals import MINUTE, find_told_to_stop, read_recent_logs
@@ -204,6 +205,8 @@ def _about_members(
         findings = with_own_advice(session, state, findings)
     if member_changes:
         findings = [finding for finding in findings if finding.advice.code not in MENDED_BY_MEMBER_CHANGE]
+    if facts.generation and state.has_quorum and not restoring:
+        findings += seen_findings(Layer.WARNING, unfinished_revocation(facts.generation, state))
     if facts.auth.lacks_certificates:
         findings += seen_findings(Layer.WARNING, not_checked(cluster, restoring=restoring))
     if facts.network.blamed_topics or any(

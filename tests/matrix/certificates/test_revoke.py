@@ -98,7 +98,7 @@ def test_revoked_application_is_refused_and_other_clients_are_not(
     before = drive.pids(lab3)
     with traffic(lab3, lab3.nodes[0]) as writes:
         done = drive.must(lab3, "certs.revoke", "--name", "app", "-y")
-    drive.assert_line(done, "restarts every member once")
+    drive.assert_line(done, "every member restarts")
     assert "verified on n1, n2, n3" in done.err
     assert "every member rejects the revoked certificate" in done.out
     assert writes.acknowledged > 10
@@ -118,7 +118,7 @@ def test_revoked_application_is_refused_and_other_clients_are_not(
 
 
 def revoke_by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None:
-    """Revoke a certificate that was issued for a CSR, by its serial. No member restarts, and open connections stay open."""
+    """Revoke a certificate that was issued for a CSR, by its serial. This second revocation closes its open connection."""
     before = drive.pids(lab3)
     signed = drive.must(lab3, "certs.issue", "--name", "other", "--csr", str(create_csr(out, "other")))
     (out / "other.crt").write_text(signed.out, encoding="utf-8")
@@ -128,9 +128,9 @@ def revoke_by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None
         assert members_accept(lab3, release, other) == {True}
         done = drive.must(lab3, "certs.revoke", "--serial", f"{serial:X}", "-y")
         drive.assert_line(done, "temporary certificate with the same serial")
-        drive.assert_line(done, "connections that are already open keep working")
-        assert version_status(connection) == 200
-    assert drive.pids(lab3) == before
+        with pytest.raises((ConnectionError, ssl.SSLError)):
+            version_status(connection)
+    assert all_restarted(lab3, before)
     assert members_accept(lab3, release, other) == {False}
     assert members_accept(lab3, release, operator) == {True}
 
@@ -145,8 +145,7 @@ def revoke_by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None
     drive.assert_line(done, "temporary certificate with the same serial")
     assert "verified on n1, n2, n3" in done.err
     assert "also includes the changes of `deploy`" not in done.out + done.err
-    # A certificate of unknown origin is revoked for peers too, and a CA's first revocation list needs a restart.
-    assert all_restarted(lab3, before), "the first list for peers"
+    assert all_restarted(lab3, before)
     for node in lab3.nodes:
         mode = execute(node, 'stat -Lc "%a %U" "$1"', f"{drive.PKI}/ca.crl").split()
         assert mode == ["644", "root"]

@@ -4,7 +4,7 @@
 certificate to an application, by default `app`, and enters it in the store's register. A target is a certificate that is
 to be revoked. A plan without steps is false.
 
-Each port has its own revocation list. etcd needs a restart to be told of a port's first list, but not for a newer one.
+Each port has its own revocation list. Every new list restarts the members.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.certificates.revocation_targets import RevokeOptions, build_revocations
-from etcdctl_remote.operations.certificates.revoke import OPEN, RESTARTS
+from etcdctl_remote.operations.certificates.revoke import RESTARTS
 from etcdctl_remote.operations.certificates.revoke import plan as plan_revocation
 from etcdctl_remote.pki import crl
 from etcdctl_remote.pki.authority import Authority, load_key
@@ -78,7 +78,7 @@ def restarted_hosts(plan: Plan) -> list[str]:
     return [step.host for stage in plan.stages for step in stage.steps if isinstance(step, RestartEtcd)]
 
 
-def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Path) -> None:
+def test_every_revocation_restarts_the_members_one_by_one(tmp_path: Path) -> None:
     desired = desired_with_store(tmp_path)
     world = deploy_world(desired)
     issue_client(desired)
@@ -88,7 +88,7 @@ def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Pa
     first, make_plan = revoke_and_save(desired, RevokeOptions("app"))
     plan = make_plan(first, world.observe())
     assert sorted(restarted_hosts(plan)) == ["n1", "n2", "n3"]
-    assert plan.notes[-2:] == (RESTARTS, OPEN)  # about restarts, and about open connections
+    assert plan.notes[-1] == RESTARTS
     assert "app (serial" in plan.title
     world.reset_run()
     run(plan, world)
@@ -96,20 +96,20 @@ def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Pa
     assert not make_plan(first, world.observe())
     assert not deploy_planner.plan(first, world.observe())
 
-    # The second one only switches the lists.
+    # The second one switches the lists first.
     second, make_plan = revoke_and_save(desired, RevokeOptions("other"))
     plan = make_plan(second, world.observe())
-    assert plan
-    assert restarted_hosts(plan) == []
-    assert plan.notes[-2:] == (RESTARTS, OPEN)
-    assert [stage.title for stage in plan.stages] == [
+    assert sorted(restarted_hosts(plan)) == ["n1", "n2", "n3"]
+    assert [stage.title for stage in plan.stages[:3]] == [
         f"Switch {name} to its new list of revoked certificates" for name in ("n1", "n2", "n3")
     ]
     assert switch_certificates.switched_members(plan) == ("n1", "n2", "n3"), (
         "the stages count as switches under a running member"
     )
-    assert all(len(stage.hosts) == 1 for stage in plan.stages)
-    assert all(stage.until for stage in plan.stages)  # each stage ends by waiting for a condition
+    world.reset_run()
+    run(plan, world)
+    assert world.fewest_serving == 2
+    assert not deploy_planner.plan(second, world.observe())
 
 
 def test_revocation_interrupted_after_any_stage_is_finished_by_the_next_run(tmp_path: Path) -> None:

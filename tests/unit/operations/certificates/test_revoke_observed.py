@@ -22,7 +22,7 @@ import pytest
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.certificates.revocation_targets import RevokeOptions
-from etcdctl_remote.operations.certificates.revoke import KNOWN_THERE, OPEN, RESTARTS, UNKNOWN, revoke
+from etcdctl_remote.operations.certificates.revoke import KNOWN_THERE, RESTARTS, UNKNOWN, revoke
 from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.pki import crl
 from etcdctl_remote.pki.authority import Authority
@@ -47,7 +47,7 @@ def test_unknown_serial_is_revoked_if_no_other_changes_are_pending(tmp_path: Pat
     plan = plan_revocation(deployment)
     assert set(plan.hosts) == {"n1", "n2", "n3"}
     assert plan.notes[0] == UNKNOWN  # the note that no certificate with this serial is known
-    assert plan.notes[-2:] == (RESTARTS, OPEN)  # about restarts, and about open connections
+    assert plan.notes[-1] == RESTARTS
     assert not [note for note in plan.notes if "also includes the changes of `deploy`" in note]
 
 

@@ -1,0 +1,58 @@
+"""Access ends when the operator says so, and no task gives it back unasked.
+
+The site has the clients `pg` on db1 and `billing` on app1.
+"""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.engine import confirmation
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.operations.certificates import revoke
+from etcdctl_remote.plan.steps.node import RestartEtcd
+from tests import exit_codes
+from tests.simulation.endings import deployed_site
+from tests.simulation.site import SiteWorld
+
+pytestmark = pytest.mark.slow
+
+CURRENT = "/etc/etcd/pki/current"  # a link to the files in use, named by their hash
+
+
+@pytest.fixture
+def terminal(tmp_path, monkeypatch):
+    monkeypatch.setattr(revoke, "verify_revocation", lambda *_: None)  # it needs real ports
+    return deployed_site(SiteWorld, tmp_path, monkeypatch, with_auth=False)
+
+
+def advice(terminal):
+    status = terminal.must("status -o json").json()
+    return dict(zip(status["advice_codes"], status["advice"], strict=True))
+
+
+def revoke_new_certificate(terminal, name):
+    terminal.must(f"certs.issue --name {name}")
+    return terminal.run_as_script(f"certs.revoke --name {name} -y")
+
+
+def refuse_restarts(session, state, plan, *, dry_run):
+    if any(isinstance(step, RestartEtcd) for step in plan.steps):
+        raise Refused("n1 could not reconnect to n2; nothing was changed", "open the peer port")
+
+
+def test_a_revocation_that_cannot_restart_installs_its_list_and_fails(terminal, monkeypatch):
+    assert revoke_new_certificate(terminal, "first").code == 0
+    machines = terminal.world.members()
+    first_lists = {machine.paths[CURRENT].target for machine in machines}
+
+    with monkeypatch.context() as patch:
+        patch.setattr(confirmation, "refuse_unreachable_peers", refuse_restarts)
+        failed = revoke_new_certificate(terminal, "second")
+    assert failed.code == exit_codes.FAILED
+    assert "open connections still work: n1 could not reconnect to n2" in failed.err
+    assert first_lists.isdisjoint(machine.paths[CURRENT].target for machine in machines)
+    assert advice(terminal)["revocation-unfinished"].startswith("n1, n2, n3: not restarted")
+
+    terminal.must("deploy")
+    assert "revocation-unfinished" not in advice(terminal)
