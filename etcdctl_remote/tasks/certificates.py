@@ -210,6 +210,7 @@ def certs_revoke(
     """
     from ..desired.inventory.reader import load
     from ..operations.certificates.revocation_targets import RevokeOptions, refuse_bad_input
+    from ..operations.certificates.revoke import describe_success
     from ..operations.certificates.revoke import revoke as operation
     from .runner.open_session import catch_up
 
@@ -220,10 +221,11 @@ def certs_revoke(
     refuse_bad_input(path, options)
     revoke = functools.partial(operation, options=options)
     journal_flags = {"name": name, "serial": serial, "crl": bool(crl)}
-    on_success = "every member rejects the revoked certificate and accepts a valid one"
     store = StoreUse.IMPORTS_REVOCATIONS if crl else StoreUse.INSTALLS
     policy = TaskPolicy("certs.revoke", store=store, clients=None)
-    run_and_report(policy, revoke, flags, on_success, journal_flags=journal_flags)
+    run_and_report(
+        policy, revoke, flags, lambda plan: describe_success(load(path)), journal_flags=journal_flags
+    )
 
 
 namespace = Collection("certs")

@@ -29,7 +29,9 @@ from .runner.running import (
 if TYPE_CHECKING:
     from .runner.running import Operation
 
-DEPLOY = TaskPolicy("deploy", clients=ClientUpdate(sets_auth=True), sets_recipients=True, ends_rebuild=True)
+DEPLOY = TaskPolicy(
+    "deploy", clients=ClientUpdate(sets_auth=True, admits=True), sets_recipients=True, ends_rebuild=True
+)
 # `start` and `stop` must also work without a certificate store, and during an unfinished restore.
 _START_OR_STOP = dataclasses.replace(
     upkeep_policy("start"), store=StoreUse.OPTIONAL, needs_users=False, during_restore=True

@@ -46,6 +46,8 @@ class ClientUpdate:
 
     sets_auth: bool = False
     """Whether the task applies the inventory's `auth`. Other tasks only deliver files, and delete replaced users."""
+    admits: bool = False
+    """Whether the task decides who gets in, as only `deploy` does. Other tasks give a revoked client nothing."""
     rebuilds: bool = False
     """Whether the task replaces etcd's data, and with it the users."""
     to_renew: Due | None = None

@@ -11,10 +11,11 @@ Revocations are stored and uploaded with the nodes' certificates (the `Generatio
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from ...desired.inventory.model import ClusterSpec
 from ...engine.confirmation import check_dry_run, confirm_and_execute, refuse_unfinishable
 from ...engine.rollout import apply, planner, switch_certificates
 from ...engine.rollout.checks.quorum_refusals import lost_quorum
@@ -25,9 +26,11 @@ from ...engine.session.session import ConfirmedSession, Session, require_address
 from ...errors import Failed, Refused
 from ...observed.state import ClusterState
 from ...pki import crl
+from ...pki.clients import client_certificates
 from ...pki.crl import Revocations, ToRevoke
 from ...pki.generation import Generation
 from ...pki.keyring import Sealed
+from ...pki.store import Store
 from ...plan.step import Plan, Stage, StageKind
 from ...values.dangers import Circumstance, Danger
 from ..clients import endpoint_change
@@ -103,6 +106,15 @@ def revoke(session: Session, consent: Consent, options: RevokeOptions) -> Plan:
     return planned.with_notes(coverage)
 
 
+def describe_success(cluster: ClusterSpec) -> str:
+    """Return the task's last line. It names the inventory's clients that are now shut out."""
+    store = Store.beside(cluster)
+    line = "every member rejects the revoked certificate and accepts a valid one"
+    if names := client_certificates.revoked(cluster, store.load(), client_certificates.newest(store)):
+        return f"{line}. Only `deploy` gives {', '.join(names)} a new certificate, and it asks first"
+    return line
+
+
 def _obstacle_to_restarts(session: Session, planned: Plan, state: ClusterState) -> Refused | None:
     """Return why the members cannot restart now. None also if the plan is of no use without its restarts."""
     if not _without_restarts(planned):
@@ -163,7 +175,7 @@ def plan(desired: DesiredState, state: ClusterState, before: Generation, targets
         imports_list = desired.generation.revocations != before.revocations
         return planned.with_notes([KNOWN_THERE]) if imports_list else planned
     planned = replace(planned, dangers=_unknown_serial_dangers(desired, state, targets))
-    notes = (*planned.dangers, *planned.notes, RESTARTS, *_client_warnings(desired, targets))
+    notes = (*planned.dangers, *planned.notes, RESTARTS)
     return replace(planned, notes=(*notes, DRIFT) if drift else notes)
 
 
@@ -184,18 +196,6 @@ def _switch_lists(
             stages.append(replace(stage, title=f"Switch {name} to its new list of revoked certificates"))
             hosts[name] = replace(host, paths={**host.paths, **as_paths(certificates)})
     return stages, replace(state, hosts=hosts)
-
-
-def _client_warnings(desired: DesiredState, targets: Sequence[ToRevoke]) -> Iterator[str]:
-    """Warn that a revoked client of the inventory gets a new certificate with the next deploy."""
-    clients = {client.name for client in desired.cluster.clients}
-    revoked = {target.revoked.name for target in targets}
-    for name in sorted(clients & revoked):
-        yield (
-            f"{name} is a client in the inventory, so the next `rotate-certs` or `deploy`, also from cron, LETS IT IN "
-            "AGAIN with a new certificate. If only its key has leaked, run `rotate-certs` now. To keep it out, remove "
-            "it from `clients` and run `deploy`"
-        )
 
 
 def _unknown_serial_dangers(

@@ -52,8 +52,10 @@ def _flaws(
     yield from leaf_checks.date_flaws(survey, client.name, leaf, ahead=None, window=window, fix=RENEW)
     is_revoked = generation and leaf.serial in generation.revocations.serials
     is_untrusted = generation and not leaf.trusted_by(generation.ca_bundle)
-    if is_revoked or is_untrusted:
-        yield Flaw(Validity.REFUSED, "it is revoked, or its CA was replaced", RENEW)
+    if is_revoked:
+        yield Flaw(Validity.REFUSED, "it is revoked", "`deploy`")
+    elif is_untrusted:
+        yield Flaw(Validity.REFUSED, "its CA was replaced", RENEW)
     elif stored and leaf.fingerprint != stored.leaf.fingerprint:
         yield Flaw(Validity.DIFFERS_FROM_LAPTOP, "the certificate store has another certificate", RENEW)
     elif stored and stored.key_pem and (key is None or key.sha256 != FileSpec("", stored.key_pem).sha256):
@@ -63,7 +65,7 @@ def _flaws(
         problem = "has other CAs than the certificate store" if delivered.texts[CA] else "is missing or empty"
         yield Flaw(Validity.DIFFERS_FROM_LAPTOP, f"{CA} {problem}", RENEW)
     if key and key.mode & 0o007:  # any permission for other users
-        fix = f"`certs.revoke --name {client.name}`, then {RENEW}"
+        fix = f"`certs.revoke --name {client.name}`, then `deploy`"
         yield Flaw(Validity.OPEN_KEY, f"every user can read {KEY}", fix)
     # `loaded` and `current` name the set of files that the client last reloaded, and the set that is installed.
     if (client.reload or client.ready) and delivered.loaded != delivered.current:

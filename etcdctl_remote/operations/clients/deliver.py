@@ -211,7 +211,7 @@ def _refuse_denied(
 ) -> None:
     reasons = {
         client.name: trial.try_access(session, desired, observed, client)
-        for client in desired.cluster.clients
+        for client in desired.admitted_clients
     }
     if failures := {name: why for name, why in reasons.items() if why}:
         raise Failed(f"{consequence}, because not every client has access", "fix that", failures)

@@ -40,6 +40,8 @@ class DesiredClients:
     certificates: Mapping[str, Issued] = field(default_factory=dict)
     due_certificates: Mapping[str, str] = field(default_factory=dict)
     """The clients whose certificate has yet to be issued, each with the reason."""
+    revoked: tuple[str, ...] = ()
+    """The clients whose certificate is revoked. Only in `deploy` is a new one due."""
     nodes: tuple[str, ...] = ()
     """The nodes that keep their users."""
     endpoints: Mapping[str, str] = field(default_factory=dict)
@@ -50,6 +52,12 @@ class DesiredClients:
     """The last login of each client that now logs in by certificate. A restore may make that login valid again."""
     new_ca: bool = False
     """Whether a new CA will sign by the time that the clients get their files."""
+
+    @property
+    def admitted_clients(self) -> list[ClientSpec]:
+        """The clients that get files: all but those that stay revoked."""
+        shut_out = set(self.revoked) - self.due_certificates.keys()
+        return [client for client in self.cluster.clients if client.name not in shut_out]
 
     def files(self, client: ClientSpec) -> ClientFiles:
         """Return a client's files. A certificate that is still due is empty: such a plan is only shown."""
@@ -106,6 +114,8 @@ def read_desired_clients(session: Session, update: ClientUpdate) -> DesiredClien
     newest = client_certificates.newest(store) if cluster.clients or cluster.auth else {}
     to_renew = update.to_renew or EXPIRED
     due = client_certificates.due_for_renewal(cluster, generation, newest, datetime.now(UTC), to_renew)
+    revoked = client_certificates.revoked(cluster, generation, newest)
+    due = {name: reason for name, reason in due.items() if update.admits or name not in revoked}
     all_logins = passwords.read(store) if cluster.clients else {}
     logins = {name: login for name, login in all_logins.items() if not name.endswith(RETIRED)}
     retired = {name.removesuffix(RETIRED): login for name, login in all_logins.items() if name not in logins}
@@ -117,6 +127,7 @@ def read_desired_clients(session: Session, update: ClientUpdate) -> DesiredClien
         logins=logins,
         certificates=newest,
         due_certificates=due,
+        revoked=tuple(revoked),
         data_replaced=update.rebuilds,
         retired_logins=retired,
     )
@@ -182,4 +193,4 @@ def issue_and_save(session: Session, desired: DesiredClients) -> DesiredClients:
         return desired
     due = [client for client in desired.cluster.clients if client.name in desired.due_certificates]
     client_certificates.issue(store, desired.cluster, generation, due, datetime.now(UTC))
-    return replace(desired, certificates=client_certificates.newest(store), due_certificates={})
+    return replace(desired, certificates=client_certificates.newest(store), due_certificates={}, revoked=())

@@ -115,6 +115,9 @@ def dangers(desired: DesiredClients, observed: ClientState) -> Iterator[Danger]:
     """Warn of a password that ends without a reload, and of a client whose name is an existing user of someone else."""
     accounts = observed.accounts
     yield from _unknown_clients(desired, accounts)
+    for name in sorted(desired.due_certificates.keys() & desired.revoked):
+        text = f"the client {name} was revoked, and gets in again with a new certificate"
+        yield Danger(Circumstance.LETS_IN, f"{text}; to keep it out, remove it from `clients`")
     if not desired.auth:
         return
     for client in desired.cluster.clients:

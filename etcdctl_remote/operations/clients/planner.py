@@ -51,8 +51,9 @@ def access(desired: DesiredClients, observed: ClientState) -> list[Change]:
 def deliveries(desired: DesiredClients, observed: ClientState) -> Deliveries:
     """Plan one stage for each place, so that a client is reloaded on one host at a time."""
     stages = {}
-    left_out = dict(observed.problems)
-    for client in desired.cluster.clients:
+    admitted = {client.name for client in desired.admitted_clients}
+    left_out = {place: why for place, why in observed.problems.items() if place.client in admitted}
+    for client in desired.admitted_clients:
         files = desired.files(client)
         for place in places_of(client):
             if place not in observed.places:

@@ -27,6 +27,13 @@ def newest(store: Store) -> dict[str, Issued]:
     }
 
 
+def revoked(cluster: ClusterSpec, generation: Generation | None, present: Mapping[str, Issued]) -> list[str]:
+    """Name the inventory's clients whose newest certificate is revoked. `present` is the result of `newest`."""
+    serials = generation.revocations.serials if generation else ()
+    entries = filter(None, (present.get(client.name) for client in cluster.clients))
+    return [entry.name for entry in entries if entry.leaf.serial in serials]
+
+
 def signers(generation: Generation) -> Authorities:
     """Return the CAs that sign for clients. While a CA whose key is lost is replaced, the new CA signs from the start."""
     rotation = generation.rotation

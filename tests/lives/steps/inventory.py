@@ -46,7 +46,8 @@ def declare_clients(life, number):
 
 @step("deploy", needs="!guest", gives="guest")
 def add_guest(life, number):
-    _deploy(life, clients={"guest": access.client(life, prefix="/guest/")})
+    life.edit(clients={"guest": access.client(life, prefix="/guest/")})
+    life.run(f"deploy {life.confirm} --allow lets-in")  # an earlier guest may have been revoked
 
 
 @step("deploy certs.revoke", needs="guest !http", gives="!guest")

@@ -130,15 +130,3 @@ def test_a_password_ends_when_its_client_moves_to_a_certificate(lab_factory, tmp
         assert "authentication failed" in put_with_old_password()
         assert clients.ask(lab, node, "app", "put", "/app/a", "2") == "OK"
         drive.assert_converged(lab)
-
-
-@pytest.mark.preinstalled
-def test_the_plan_of_a_revocation_has_both_choices_for_a_declared_client(lab_factory):
-    lab = lab_factory(nodes=1)
-    (node,) = lab.nodes
-    clients.declare(lab, app={"hosts": ["n1"]})
-    drive.deploy(lab)
-    done = run_with_confirm(lab, "certs.revoke", "--name", "app")
-    drive.assert_line(done, "LETS IT IN AGAIN", "run `rotate-certs` now", "remove it from `clients`")
-    drive.must(lab, "rotate-certs", "-y")
-    assert clients.ask(lab, node, "app", "put", "a", "1") == "OK"

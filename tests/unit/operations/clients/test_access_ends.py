@@ -56,3 +56,22 @@ def test_a_revocation_that_cannot_restart_installs_its_list_and_fails(terminal, 
 
     terminal.must("deploy")
     assert "revocation-unfinished" not in advice(terminal)
+
+
+def certificate_of_billing(terminal):
+    return terminal.world.clients["app1"].files("current")["client.crt"].data
+
+
+@pytest.mark.parametrize("task", ["rotate-certs --if-needed", "rotate-certs --force", "rotate-certs --ca"])
+def test_only_deploy_gives_a_revoked_client_a_new_certificate(terminal, task):
+    revoked = certificate_of_billing(terminal)
+    assert "Only `deploy` gives billing a new certificate" in terminal.must("certs.revoke --name billing").out
+    terminal.must(task)
+    refused = terminal.run_as_script("deploy --confirm demo")
+    assert refused.code == exit_codes.REFUSED
+    assert "--allow lets-in" in refused.err
+    assert certificate_of_billing(terminal) == revoked
+
+    assert terminal.run_as_script("deploy --confirm demo --allow lets-in").code == 0
+    assert certificate_of_billing(terminal) != revoked
+    terminal.must("plan")

@@ -1,0 +1,39 @@
+"""Access ends when the operator says so. A real etcdctl tries it, with the files that the client was given."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests import exit_codes
+from tests.cluster import declared_clients as clients
+from tests.cluster import drive
+from tests.cluster.folders import run_with_confirm
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+APP = {"hosts": ["n1"], "reload": "true"}
+
+
+def can_write(lab, key="/app/a"):
+    return clients.ask(lab, lab.nodes[0], "app", "--command-timeout=3s", "put", key, "1") == "OK"
+
+
+def assert_needs(lab, code):
+    refused = drive.run(lab, "deploy", "--confirm", lab.name)
+    assert refused.code == exit_codes.REFUSED, refused
+    assert f"--allow {code}" in refused.err
+
+
+def test_only_deploy_lets_a_revoked_client_in_again(lab_factory):
+    lab = lab_factory(nodes=1)
+    clients.declare(lab, app=APP)
+    drive.deploy(lab)
+    drive.assert_line(run_with_confirm(lab, "certs.revoke", "--name", "app"), "Only `deploy` gives app")
+
+    cron = drive.must(lab, "rotate-certs", "--if-needed", "-y")
+    assert cron.out + cron.err == ""
+    assert_needs(lab, "lets-in")
+    assert not can_write(lab)
+
+    run_with_confirm(lab, "deploy", "--allow", "lets-in")
+    assert can_write(lab)
