@@ -175,6 +175,6 @@ def _backup_section(life, birth):
 
 def _add_clients(life, birth):
     if "clients" in birth.options:
-        life.edit(clients=access.usual_clients(life))
+        life.edit(auth=False, clients=access.usual_clients(life))
     if "auth" in birth.options:
         life.edit(auth=True)

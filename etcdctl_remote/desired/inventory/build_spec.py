@@ -153,6 +153,7 @@ def _client(model: schema.Inventory, name: str, base_dir: Path) -> ClientSpec:
         group=client.group,
         prefixes=tuple(client.prefix or default_prefixes),
         access=client.access,
+        is_limited=client.access == "read" or (bool(client.prefix) and "" not in client.prefix),
         reload=client.reload or "",
         ready=client.ready or "",
     )

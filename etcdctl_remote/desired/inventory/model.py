@@ -256,6 +256,7 @@ class ClientSpec:
     group: str | None = None
     prefixes: tuple[str, ...] = ()  # with `auth`: the prefixes of the keys that it may use
     access: Literal["readwrite", "read"] = "readwrite"
+    is_limited: bool = False  # whether the inventory itself limits its keys or forbids writes
     reload: str = ""  # the command that runs when its files have changed
     ready: str = ""  # the command that must succeed before the next host reloads
 

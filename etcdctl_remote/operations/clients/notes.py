@@ -227,9 +227,7 @@ def _why_shut_out(
 ) -> str:
     """Say why enabling auth would shut out this place; empty if it would not."""
     if desired.account(client) and not observed.places[place].current:
-        return (
-            f"{place} does not use our files yet, so first run `deploy` without `auth`, and point it to them"
-        )
+        return f"{place} does not use our files yet, so first run `deploy` with `auth: false`, and point it to them"
     if client.name in desired.logins and place in deliveries.stages and not client.reload:
         return f"{place} has no `reload` that makes it read its password"
     return ""

@@ -9,15 +9,19 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 
+from ...desired.inventory.client_limits import CHOOSE_AUTH, unenforced_limits
 from ...engine import tokens
 from ...engine.change import ChangeRun, Part
+from ...engine.rollout.stability import observe_stable
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
 from ...engine.session.task_policy import ClientUpdate
-from ...errors import Failed, Problem, Refused
+from ...errors import Failed, Problem, Refused, mark_unchanged
+from ...observed.clients.accounts import auth_is_on
 from ...plan.step import Fact, Plan
 from ...plan.steps.auth import ChangeAuth
 from ..patroni import patroni
+from ..unfinished.in_etcd import ask_first_member
 from .deliver import STEPS, deliver, departed_notes, forecast, survey
 from .planner import LacksUser
 from .state import Place, is_absent, observe_directories
@@ -38,6 +42,8 @@ class ClientsPart(Part):
         A problem with the clients must not hold up a repair. It is raised only if the task sets auth and is no rebuild.
         """
         session = self._session
+        if self._update.admits:
+            _refuse_unenforced_limits(session)
         clients_plan = Plan("")
         try:
             if _has_clients_or_auth(session):
@@ -87,6 +93,14 @@ def change_passwords(session: Session, consent: Consent) -> Plan:
         f"change the passwords of the clients of {desired.cluster.name}",
         notes=(note,) if desired.logins else (),
     )
+
+
+def _refuse_unenforced_limits(session: Session) -> None:
+    """Refuse `prefix` and `access` on a new cluster, or if auth is off. Without a quorum, a repair goes first."""
+    if limits := unenforced_limits(session.cluster):
+        state = observe_stable(session)
+        if not state.formed or (state.has_quorum and ask_first_member(session, auth_is_on) is False):
+            raise mark_unchanged(Refused(limits, CHOOSE_AUTH))
 
 
 def _has_clients_or_auth(session: Session) -> bool:

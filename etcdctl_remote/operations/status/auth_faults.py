@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from ...desired.inventory.abilities import has_store
+from ...desired.inventory.client_limits import CHOOSE_AUTH, unenforced_limits
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.session import Session
 from ...observed.clients.accounts import auth_is_on
@@ -23,14 +24,17 @@ class AuthFindings:
 
 
 def ask_about_auth(session: Session) -> AuthFindings:
-    """Report if auth is off although the inventory turns it on. Otherwise report the old passwords that still work."""
+    """Report if auth is off although the inventory needs it. Otherwise report the old passwords that still work."""
     cluster = session.cluster
     lacks_store = has_store(cluster) and session.certs.readable() is None  # managed, but without its store
-    is_on = ask_first_member(session, auth_is_on) if cluster.auth or lacks_store else None
+    limits = unenforced_limits(cluster)
+    is_on = ask_first_member(session, auth_is_on) if cluster.auth or limits or lacks_store else None
     if is_on is None:  # no member was asked, or none answered
         return AuthFindings(lacks_certificates=lacks_store)
     if cluster.auth and not is_on:
         return AuthFindings([Coded("auth-off", f"{AUTH_OFF}: run `deploy`")])
+    if limits and not is_on:
+        return AuthFindings([limits.with_fix(CHOOSE_AUTH, ": ")])
     return AuthFindings(password_changes(session))
 
 

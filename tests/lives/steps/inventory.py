@@ -41,12 +41,14 @@ def auth_off(life, number):
 
 @step("deploy", needs="!clients", gives="clients")
 def declare_clients(life, number):
-    _deploy(life, clients=access.usual_clients(life))
+    _deploy(life, auth=life.inventory.get("auth", False), clients=access.usual_clients(life))
 
 
 @step("deploy", needs="!guest", gives="guest")
 def add_guest(life, number):
-    life.edit(clients={"guest": access.client(life, prefix="/guest/")})
+    life.edit(
+        auth=life.inventory.get("auth", False), clients={"guest": access.client(life, prefix="/guest/")}
+    )
     life.run(f"deploy {life.confirm} --allow lets-in")  # an earlier guest may have been revoked
 
 

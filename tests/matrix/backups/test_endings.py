@@ -60,7 +60,7 @@ def assert_finished(lab):
 
 def test_start_gives_restored_data_the_auth_and_the_passwords_of_today(lab3):
     n1 = lab3.nodes[0]
-    clients.declare(lab3, **DECLARED)
+    clients.declare(lab3, auth=False, **DECLARED)
     drive.deploy(lab3)
     before_auth = drive.document(lab3, "backup")["name"]
 

@@ -37,3 +37,26 @@ def test_only_deploy_lets_a_revoked_client_in_again(lab_factory):
 
     run_with_confirm(lab, "deploy", "--allow", "lets-in")
     assert can_write(lab)
+
+
+def test_a_prefix_is_refused_until_the_inventory_says_whether_auth_is_on(lab_factory):
+    lab = lab_factory(nodes=1)
+    limited = {**APP, "prefix": "/app/"}
+
+    def assert_refused():
+        clients.declare(lab, app=limited)
+        refused = drive.run(lab, "deploy", "-y")
+        assert refused.code == exit_codes.REFUSED, refused
+        drive.assert_line(refused, "app can read and write all keys")
+
+    assert_refused()  # the cluster is new
+    clients.declare(lab, auth=False, app=limited)
+    drive.deploy(lab)
+    assert can_write(lab, "/other")
+    assert_refused()
+    assert "limits-need-auth" in drive.document(lab, "status")["advice_codes"]
+
+    clients.declare(lab, auth=True, app=limited)
+    run_with_confirm(lab, "deploy")
+    assert can_write(lab)
+    assert not can_write(lab, "/other")

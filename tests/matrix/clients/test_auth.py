@@ -29,7 +29,7 @@ DECLARED = {
 
 def test_auth_waits_for_undeclared_clients_and_can_be_turned_off_again(lab3):
     n1, n2, _ = lab3.nodes
-    clients.declare(lab3, **DECLARED)
+    clients.declare(lab3, auth=False, **DECLARED)
     drive.deploy(lab3)
     drive.must(lab3, "backup")
     drive.must(lab3, "backup.schedule", "-y")
@@ -191,7 +191,7 @@ def test_after_a_failed_reload_the_printed_task_finishes_auth_and_new_passwords(
     (node,) = lab.nodes
     confirm = ("--confirm", lab.name)
     declared = {"pg": {**DECLARED["pg"], "reload": "test ! -e /run/etcd-broken"}}
-    clients.declare(lab, **declared)
+    clients.declare(lab, auth=False, **declared)
     drive.deploy(lab)
 
     # The reload fails while auth is turned on.

@@ -60,7 +60,7 @@ def test_status_says_that_an_old_password_still_works(lab_factory):
 def test_the_advice_in_an_outdated_folder_ends_a_killed_restore(lab_factory, tmp_path):
     lab = lab_factory(nodes=1)
     (node,) = lab.nodes
-    clients.declare(lab, web=WEB)
+    clients.declare(lab, auth=False, web=WEB)
     drive.deploy(lab)
     drive.must(lab, "backup")
     clients.declare(lab, auth=True, web=WEB)

@@ -75,3 +75,28 @@ def test_only_deploy_gives_a_revoked_client_a_new_certificate(terminal, task):
     assert terminal.run_as_script("deploy --confirm demo --allow lets-in").code == 0
     assert certificate_of_billing(terminal) != revoked
     terminal.must("plan")
+
+
+@pytest.mark.parametrize("limit", ["prefix: /billing/", "access: read"])
+def test_limits_without_an_auth_key_stop_only_plan_and_deploy(terminal, limit):
+    terminal.edit("auth: false\n", "")
+    terminal.edit("prefix: /billing/", limit)
+    for task in ("plan", "deploy"):
+        refused = terminal.run(task)
+        assert refused.code == exit_codes.REFUSED
+        assert (
+            "error: billing can read and write all keys" in refused.err
+        )  # Patroni's default prefix does not count
+    assert "`auth: true`" in advice(terminal)["limits-need-auth"]
+    terminal.must("rotate-certs --force")
+
+    terminal.edit(limit, 'prefix: ""')
+    terminal.must("deploy")
+
+
+def test_limits_need_no_auth_key_while_auth_is_on(terminal):
+    terminal.edit("auth: false", "auth: true")
+    terminal.must("deploy")
+    terminal.edit("auth: true\n", "")
+    terminal.must("plan")
+    assert "limits-need-auth" not in advice(terminal)
