@@ -18,7 +18,7 @@ from ...pki.generation import Generation
 from ...pki.resealing import protection_warnings
 from ...pki.rotation import unfinished_ca_notes
 from ..clients import certificate_rows
-from ..clients.deliver import departed_notes
+from ..clients.departed import departed_notes
 
 
 def certs(session: Session, within: timedelta | None = None) -> CertReport:

@@ -65,7 +65,7 @@ def find_targets(
     valid = [entry for entry in of_name if entry.valid(now)]
     if not valid:
         raise _expired_error(of_name[-1])
-    return tuple(_target_of(entry, generation, now) for entry in valid)
+    return tuple(target_of(entry, generation, now) for entry in valid)
 
 
 def build_revocations(
@@ -92,6 +92,14 @@ def build_revocations(
             port: ca.placeholder(now) if ca.signs_after_consent else ca for port, ca in signers.items()
         }
     return crl.revoke(generation.revocations, new, signers, now)
+
+
+def with_revocations(before: Generation, revocations: Revocations) -> Generation:
+    if revocations == before.revocations:
+        return before
+    new = [entry for entry in revocations.entries if entry.serial not in before.revocations.serials]
+    changes = [f"revoked: {entry.name} {entry.serial}" for entry in new] or ["revocation list (new)"]
+    return replace(before, revocations=revocations, unsaved_changes=(*before.unsaved_changes, *changes))
 
 
 def with_listed_ports(
@@ -155,7 +163,7 @@ def _find_by_serial(
     if entry := next((entry for entry in register if entry.leaf.serial == serial), None):
         if not (entry.valid(now) or options.crl):
             raise _expired_error(entry)
-        return _target_of(entry, generation, now)
+        return target_of(entry, generation, now)
     former = former_leaf(root, serial)  # a certificate that a node had earlier
     if former is None:
         unknown = Revoked(serial, name="", when=now, until=None, ports=("client", "peer"))
@@ -166,7 +174,7 @@ def _find_by_serial(
     return ToRevoke(revoked, credential, in_register=False)
 
 
-def _target_of(entry: Issued, generation: Generation, now: datetime) -> ToRevoke:
+def target_of(entry: Issued, generation: Generation, now: datetime) -> ToRevoke:
     """A certificate without client usage cannot connect, so `verify_revocation` signs another with the same serial."""
     credential = entry.credential if "client" in entry.leaf.usages else None
     ports = _ports(Kind.CLIENT, generation)

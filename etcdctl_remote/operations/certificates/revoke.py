@@ -27,7 +27,7 @@ from ...errors import Failed, Refused
 from ...observed.state import ClusterState
 from ...pki import crl
 from ...pki.clients import client_certificates
-from ...pki.crl import Revocations, ToRevoke
+from ...pki.crl import ToRevoke
 from ...pki.generation import Generation
 from ...pki.keyring import Sealed
 from ...pki.store import Store
@@ -35,7 +35,13 @@ from ...plan.step import Plan, Stage, StageKind
 from ...values.dangers import Circumstance, Danger
 from ..clients import endpoint_change
 from .revocation_check import verify_revocation
-from .revocation_targets import RevokeOptions, build_revocations, find_targets, with_listed_ports
+from .revocation_targets import (
+    RevokeOptions,
+    build_revocations,
+    find_targets,
+    with_listed_ports,
+    with_revocations,
+)
 
 RESTARTS = (
     "every member restarts, one at a time, which closes the open connections of the revoked certificate"
@@ -58,7 +64,7 @@ def revoke(session: Session, consent: Consent, options: RevokeOptions) -> Plan:
     targets = find_targets(session.certs.store().root, before, options, now)
     revocations = build_revocations(before, targets, options, now, planned=True)
     targets = with_listed_ports(before, targets, revocations, options)
-    after = _with_revocations(before, revocations)
+    after = with_revocations(before, revocations)
     desired = DesiredState(cluster, after)
     state = apply.observe(session, desired, DesiredState(cluster, before))
     apply.refuse(desired, state)
@@ -222,11 +228,3 @@ def _is_newly_refused(desired: DesiredState, state: ClusterState, serial: str) -
         for file in files
         for host in state.hosts.values()
     )
-
-
-def _with_revocations(before: Generation, revocations: Revocations) -> Generation:
-    if revocations == before.revocations:
-        return before
-    new = [entry for entry in revocations.entries if entry.serial not in before.revocations.serials]
-    changes = [f"revoked: {entry.name} {entry.serial}" for entry in new] or ["revocation list (new)"]
-    return replace(before, revocations=revocations, unsaved_changes=(*before.unsaved_changes, *changes))

@@ -12,17 +12,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
-from datetime import UTC, datetime
 from typing import NoReturn, cast
 
 from ...engine.rollout.restore_state import read_restore_note_at_login
 from ...engine.session.progress import LAPTOP
 from ...engine.session.session import ConfirmedSession, Session
 from ...engine.session.task_policy import ClientUpdate
-from ...errors import Failed, Problem, UsageError
+from ...errors import Failed, Problem
 from ...observed.state import ClusterState
-from ...pki.clients import client_certificates
-from ...pki.clients.issued import read_register
 from ...plan.step import Fact, Plan
 from ...plan.steps.auth import ChangeAuth
 from ...plan.steps.clients import Reload, WriteClientFiles, WriteFolder
@@ -150,20 +147,6 @@ def deliver(session: ConfirmedSession, update: ClientUpdate) -> dict[Place, str]
         hosts = {str(place): why for place, why in behind.items()}
         raise Failed("etcd's auth is STILL OFF, because not every client has its password", "fix that", hosts)
     return behind
-
-
-def departed_notes(session: Session) -> tuple[str, ...]:
-    """Report the clients that have left the inventory. A damaged register is ignored here: `certs` reports it."""
-    try:
-        generation = session.certs.load()
-        register = read_register(session.certs.store().root)
-    except UsageError:
-        return ()
-    if generation is None:
-        return ()
-    return tuple(
-        client_certificates.departure_notes(session.cluster, generation, register, datetime.now(UTC))
-    )
 
 
 def _access_title(desired: DesiredClients) -> str:

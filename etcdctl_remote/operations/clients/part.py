@@ -22,7 +22,7 @@ from ...plan.step import Fact, Plan
 from ...plan.steps.auth import ChangeAuth
 from ..patroni import patroni
 from ..unfinished.in_etcd import ask_first_member
-from .deliver import STEPS, deliver, departed_notes, forecast, survey
+from .deliver import STEPS, deliver, forecast, survey
 from .planner import LacksUser
 from .state import Place, is_absent, observe_directories
 
@@ -58,7 +58,7 @@ class ClientsPart(Part):
             clients_plan = Plan("", notes=(why,), incomplete=True)
         if plan and session.cluster.clients:
             clients_plan = clients_plan.with_notes([AFTERWARDS])
-        return clients_plan.with_notes(departed_notes(session))
+        return clients_plan
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         shown = change.forecast(self, plan)

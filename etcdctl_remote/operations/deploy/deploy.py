@@ -14,7 +14,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from dataclasses import replace
-from functools import partial
 
 from ...engine.confirmation import check_dry_run, confirm_and_execute
 from ...engine.rollout import apply, planner
@@ -28,25 +27,36 @@ from ...plan.step import Plan
 from ...preflight.packages import package_warnings
 from ...values.dangers import Circumstance
 from . import enable_tls
+from .departures import Departures, find_departures
 from .former_backups import backups_note
 from .other_units import naming_other_units
 from .past_destroys import destroyed_note
 from .start_refusals import refuse_diverging_start
 
 
-def deploy(session: Session, consent: Consent) -> Plan:
+def deploy(session: Session, consent: Consent, *, revokes: bool = True) -> Plan:
     """Make the CA and the signing requests, ship binaries, certificates and units, start all members, check their health.
 
-    Returns the plan that ran, or would in a dry run.
+    Returns the plan that ran, or would in a dry run. It also `revokes` the clients that have left the inventory.
     """
     desired = make_ca_and_requests(session)
     package_check = start_in_background(package_warnings, desired.cluster, session.fleet)
     state = apply.observe(session, desired)
     if enable_tls.moves_peers(desired, state):
         return _deploy_with_move_to_tls(session, consent, desired, state, package_check.result())
+    departures = find_departures(session, desired, state) if revokes else Departures(desired.generation)
+    if departures.targets:
+        desired = departures.as_planned(desired)
+        state = apply.observe(session, desired)  # new lists have new paths
     desired = _fetch_binaries(session, consent, desired, state)
     plan = with_notes(planner.plan(desired, state), session, desired, state, package_check.result())
-    procedure = partial(ship_start_and_check_health, desired=desired, state=state, plan=plan)
+    plan = departures.shown_in(plan)
+
+    def procedure(confirmed: ConfirmedSession) -> None:
+        signed = departures.as_signed(desired)
+        signed_plan = planner.plan(signed, state) if departures.signs_after_consent else plan
+        ship_start_and_check_health(confirmed, signed, state, signed_plan)
+
     return _check_and_confirm(session, consent, desired, state, plan, procedure)
 
 
@@ -116,6 +126,7 @@ def _deploy_with_move_to_tls(
         enable_tls.run_second_restart(confirmed, second)
 
     plan = with_notes(both_plans, session, first, state, package_notes)
+    plan = plan.with_notes(find_departures(session, final, state).notes)
     return _check_and_confirm(session, consent, first, state, plan, roll_out_twice)
 
 

@@ -55,14 +55,18 @@ def follow_inventory(session: Session, consent: Consent, folder: Path, name: str
         return readdress_rebuild(session, consent, folder)
     is_stuck_on_old_binds = not state.has_quorum and outdated_binds(cluster, state)
     if is_stuck_on_old_binds and not (name or readdressed_nodes(cluster, state)):
-        return deploy(session, consent)  # peer URLs are DNS names, so only the units must change
+        return deploy(
+            session, consent, revokes=False
+        )  # peer URLs are DNS names, so only the units must change
     membership.refuse_no_quorum(cluster, state)
     refuse_unreachable(state)
     refuse_wiped(desired, state)
     misplaced = misplaced_members(session.cluster, state)
     moving = frozenset(misplaced & {name} if name else misplaced)
     if not moving and readdressed_nodes(cluster, state):
-        return deploy(session, consent)  # an interrupted rebuild has moved the member, but not its unit
+        return deploy(
+            session, consent, revokes=False
+        )  # an interrupted rebuild has moved the member, but not its unit
     if not moving:
         _refuse_outdated(session, state, name)
         who = name or "every member"

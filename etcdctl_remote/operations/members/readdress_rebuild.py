@@ -88,7 +88,7 @@ def _finish_with_units(session: Session, consent: Consent, end_of_switch: Stage,
     )
     if not confirm_and_execute(session, consent, task_plan, state, canary=False):
         return task_plan
-    return task_plan.then(deploy(session, consent))
+    return task_plan.then(deploy(session, consent, revokes=False))
 
 
 def _choose_survivor(survey: CopySurvey) -> Choice:

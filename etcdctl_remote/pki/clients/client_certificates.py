@@ -92,19 +92,23 @@ def issue(
         store.tidy(cluster, [credential])  # removes the request that an external CA has answered
 
 
-def departure_notes(
+def departed(
     cluster: ClusterSpec, generation: Generation, register: Iterable[Issued], now: datetime
-) -> Iterator[str]:
-    """Report the clients that have left the inventory, and whose certificates members still accept."""
+) -> list[Issued]:
+    """Return the certificates that members still accept from clients that have left the inventory, oldest first."""
     names = {client.name for client in cluster.clients}
-    former_clients = {
-        entry.name: entry
+    return [
+        entry
         for entry in register
         if entry.from_inventory and entry.name not in names and entry.accepted(generation, now)
-    }
-    for name, entry in former_clients.items():
+    ]
+
+
+def departure_notes(entries: Iterable[Issued]) -> Iterator[str]:
+    """Report each client among the `departed` certificates."""
+    for name, entry in {entry.name: entry for entry in entries}.items():
         yield (
-            f"the client {name} is no longer in the inventory, but its files stay where they are, and its certificate "
+            f"the client {name} is no longer in the inventory, but its certificate "
             f"is valid until {entry.leaf.not_after:%Y-%m-%d}: run `certs.revoke --name {name}`"
         )
 

@@ -60,3 +60,16 @@ def test_a_prefix_is_refused_until_the_inventory_says_whether_auth_is_on(lab_fac
     run_with_confirm(lab, "deploy")
     assert can_write(lab)
     assert not can_write(lab, "/other")
+
+
+def test_a_deleted_client_loses_its_access_without_auth(lab_factory):
+    lab = lab_factory(nodes=1)
+    clients.declare(lab, app=APP)
+    drive.deploy(lab)
+    clients.declare(lab)
+    assert_needs(lab, "locks-out")
+    assert can_write(lab)
+
+    run_with_confirm(lab, "deploy", "--allow", "locks-out")
+    assert not can_write(lab)
+    drive.assert_converged(lab)

@@ -68,12 +68,6 @@ def test_a_failed_reload_stops_only_that_client_and_is_repeated_by_the_next_run(
     assert set(verdicts_on_disk(lab3).values()) == {"ok"}
     assert drive.must(lab3, "rotate-certs", "--if-needed", "-y").out == ""
 
-    # Remove all clients from the inventory.
-    clients.declare(lab3)
-    drive.assert_line(drive.deploy(lab3), "web is no longer in the inventory", "`certs.revoke --name web`")
-    drive.must(lab3, "certs.revoke", "--name", "web", "--confirm", lab3.name)
-    assert "client web" not in drive.deploy(lab3).err
-
 
 def test_a_new_ca_waits_for_a_host_that_is_away(lab_factory):
     lab = lab_factory(nodes=4)

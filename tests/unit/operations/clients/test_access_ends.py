@@ -5,11 +5,15 @@ The site has the clients `pg` on db1 and `billing` on app1.
 
 from __future__ import annotations
 
+import pyrage
 import pytest
+from cryptography import x509
 
+from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.engine import confirmation
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.certificates import revoke
+from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from tests import exit_codes
 from tests.simulation.endings import deployed_site
@@ -100,3 +104,42 @@ def test_limits_need_no_auth_key_while_auth_is_on(terminal):
     terminal.edit("auth: true\n", "")
     terminal.must("plan")
     assert "limits-need-auth" not in advice(terminal)
+
+
+BILLING = "  billing: {prefix: /billing/, hosts: [app1]}\n"
+
+
+def revoked_names(terminal):
+    store = Store.beside(reader.load(terminal.folder / "inventory.yaml"))
+    return [entry.name for entry in store.load().revocations.entries]
+
+
+def test_deploy_revokes_every_certificate_of_a_deleted_client_as_a_danger(terminal):
+    terminal.must("rotate-certs --force")
+    terminal.edit(BILLING, "")
+    refused = terminal.run_as_script("deploy --confirm demo")
+    assert refused.code == exit_codes.REFUSED
+    assert "--allow locks-out" in refused.err
+    terminal.must("rotate-certs --force")
+    assert revoked_names(terminal) == []
+
+    assert terminal.run_as_script("deploy --confirm demo --allow locks-out").code == 0
+    assert revoked_names(terminal) == ["billing", "billing"]
+    assert all(machine.flag("client-crl-file") for machine in terminal.world.members())
+    terminal.must("plan")
+
+
+def test_an_encrypted_ca_signs_the_list_for_a_deleted_client(terminal):
+    identity = pyrage.x25519.Identity.generate()
+    (terminal.folder / "identity").write_text(str(identity))
+    (terminal.folder / "identity").chmod(0o600)
+    ca_key = f"{{protect: age, recipients: [{identity.to_public()}], identity: identity}}"
+    terminal.edit("nodes:", f"pki: {{ca_key: {ca_key}}}\nnodes:")
+    terminal.must("certs.init")
+    terminal.edit(BILLING, "")
+    terminal.must("deploy")
+
+    stored = Store.beside(reader.load(terminal.folder / "inventory.yaml")).load()
+    signed = x509.load_der_x509_crl(stored.revocations.files["ca.crl"])
+    assert signed.is_signature_valid(stored.authorities.client.parsed.public_key())
+    terminal.must("plan")

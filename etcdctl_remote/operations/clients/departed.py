@@ -1,0 +1,27 @@
+"""Find the clients that have left the inventory, and whose certificates still work."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+
+from ...engine.session.session import Session
+from ...errors import UsageError
+from ...pki import reading
+from ...pki.clients import client_certificates
+from ...pki.clients.issued import Issued, read_register
+
+
+def departed_certificates(session: Session) -> list[Issued]:
+    """A damaged register is ignored here: `certs` reports it."""
+    try:
+        generation = session.certs.load()
+        register = read_register(reading.root_of(session.cluster))
+    except UsageError:
+        return []
+    if generation is None:
+        return []
+    return client_certificates.departed(session.cluster, generation, register, datetime.now(UTC))
+
+
+def departed_notes(session: Session) -> tuple[str, ...]:
+    return tuple(client_certificates.departure_notes(departed_certificates(session)))

@@ -1,0 +1,85 @@
+"""Revoke the certificates of clients that left the inventory. With `auth: true` they lose their users instead."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+
+from ...engine.rollout.desired_state import DesiredState
+from ...engine.rollout.plan_notes import ENCRYPTED_KEY_NOTE
+from ...engine.session.session import Session
+from ...observed.state import ClusterState
+from ...pki.clients.client_certificates import departure_notes
+from ...pki.crl import Revocations, ToRevoke
+from ...pki.generation import Generation
+from ...plan.step import Plan
+from ...values.dangers import Circumstance, Danger
+from ..certificates.revocation_targets import RevokeOptions, build_revocations, target_of, with_revocations
+from ..clients.departed import departed_certificates
+from . import enable_tls
+
+
+@dataclass(frozen=True)
+class Departures:
+    """The certificates that a deploy revokes, and notes on those that stay valid."""
+
+    before: Generation
+    targets: tuple[ToRevoke, ...] = ()
+    notes: tuple[str, ...] = ()
+
+    @property
+    def signs_after_consent(self) -> bool:
+        """Whether the plan's lists have a stand-in signer, because a CA's key is encrypted."""
+        signers = self.before.authorities.by_port.values()
+        return bool(self.targets) and any(ca.signs_after_consent for ca in signers)
+
+    def as_planned(self, desired: DesiredState) -> DesiredState:
+        return replace(desired, generation=with_revocations(self.before, self._lists(planned=True)))
+
+    def as_signed(self, desired: DesiredState) -> DesiredState:
+        if not self.signs_after_consent:
+            return desired
+        return replace(
+            desired, generation=replace(desired.generation, revocations=self._lists(planned=False))
+        )
+
+    def shown_in(self, plan: Plan) -> Plan:
+        text = (
+            "is no longer in the inventory, so its certificate is revoked for good; to keep it, put it back"
+        )
+        names = dict.fromkeys(target.revoked.name for target in self.targets)
+        plan = plan.with_dangers(
+            Danger(Circumstance.LOCKS_OUT, f"the client {name} {text}") for name in names
+        )
+        if self.signs_after_consent and ENCRYPTED_KEY_NOTE not in plan.notes:
+            plan = plan.with_notes([ENCRYPTED_KEY_NOTE])
+        return plan.with_notes(self.notes)
+
+    def _lists(self, *, planned: bool) -> Revocations:
+        return build_revocations(
+            self.before, self.targets, RevokeOptions(), datetime.now(UTC), planned=planned
+        )
+
+
+def find_departures(session: Session, desired: DesiredState, state: ClusterState) -> Departures:
+    before = desired.generation
+    entries = departed_certificates(session)
+    if not entries or desired.cluster.auth:
+        return Departures(before, notes=tuple(departure_notes(entries)))
+    if why := _why_not_revocable(desired, state):
+        notes = (*departure_notes(entries), f"this deploy cannot shut out a deleted client, because {why}")
+        return Departures(before, notes=notes)
+    now = datetime.now(UTC)
+    return Departures(before, tuple(target_of(entry, before, now) for entry in entries))
+
+
+def _why_not_revocable(desired: DesiredState, state: ClusterState) -> str:
+    if desired.generation.authorities.client.key is None:
+        return "the CA's key is not on this computer"
+    if desired.cluster.tls.clients != "on":
+        return "the members also serve http, where no certificate is asked for"
+    if enable_tls.moves_peers(desired, state):
+        return "it moves the peers to TLS first"
+    if state.formed and not state.has_quorum:
+        return "the cluster needs its quorum back first"
+    return ""
