@@ -10,6 +10,7 @@
     shared/TOKEN/      token.key, login.key: the secrets of all nodes for etcd's auth; former/0001/ has replaced ones
     issued/0001/       a certificate of an application: issued.json NAME.crt, and NAME.key if it was made here
     given/0001/        given.json: the folder into which such a certificate was written, and with which CAs
+    left/0001/         the certificates of a removed node whose host still has their keys
     passwords.key      the clients' passwords; passwords.key.age if the CA keys are encrypted
     backups.key        the key that signs backups; created when the first backup is signed
     history.json       the states that this store descends from: see `history`
@@ -219,7 +220,7 @@ class Store:
     def append(self, files: Mapping[str, bytes], folder: str = issued.FOLDER) -> str:
         """Add a numbered record to `folder`, durably; return its number.
 
-        The files come from `issued.entry_files` or `delivery.enter`.
+        The files come from `issued.entry_files`, `delivery.enter` or `left_behind.record_files`.
         """
         with self._explain_write_errors(), disk.hold_lock(self.root / ".lock"):
             self._remove_leftovers()
@@ -344,7 +345,9 @@ class Store:
 
     def _remove_leftovers(self) -> None:
         """Remove what an interrupted run left half done."""
-        for folder in (self.root / name for name in ("ca", "generations", "formed", "given", issued.FOLDER)):
+        for folder in (
+            self.root / name for name in ("ca", "generations", "formed", "given", "left", issued.FOLDER)
+        ):
             for leftover in folder.glob(f"{disk.PARTIAL}*"):
                 disk.remove(leftover)
 

@@ -21,7 +21,7 @@ from tests.cluster import adopting, drive, follow_advice
 from .changes import Change
 
 PREFIX = "/data/"
-HARMLESS = {"even-voters", "no-tls", "store-outdated", "inventory-outdated"}
+HARMLESS = {"even-voters", "keys-still-work", "no-tls", "store-outdated", "inventory-outdated"}
 """Advice codes that `status` may give about a healthy cluster."""
 UNFINISHED = "unfinished: "
 _NO_CA_KEY = "it needs a certificate, but the CA's key is not on this computer"

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from ...engine.session.first_member import ask_first_member
 from ...engine.session.session import Session
 from ...observed.connectivity.setup import Url, public
 from ...observed.diagnosis.finding import Clue, Layer, StatusFinding
@@ -12,7 +13,6 @@ from ...observed.member.auth import user_names
 from ...remote.host import Host
 from ...remote.sudo_log import DETECT_RECORDING, parse_recording
 from ...values.quantities import join_words
-from ..unfinished.in_etcd import ask_first_member
 from .application import ApplicationResult, check_application
 from .endpoints import ApplicationHost, EndpointTrial
 from .members import MemberDemands

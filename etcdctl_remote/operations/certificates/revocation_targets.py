@@ -9,13 +9,13 @@ from pathlib import Path
 
 from ...desired.inventory import reader
 from ...errors import Refused, UsageError
-from ...pki import crl
+from ...pki import left_behind
 from ...pki.clients import issued
 from ...pki.clients.issued import Issued
-from ...pki.crl import Port, Revocations, Revoked, ToRevoke
+from ...pki.crl import Revocations, Revoked, ToRevoke
 from ...pki.generation import Generation
-from ...pki.profiles import Kind
 from ...pki.reading import former_leaf
+from ...pki.revoking import accepting_ports, signed_lists, target_of
 from ...pki.store import Store
 from .issue import load_existing
 from .revocation_import import import_lists
@@ -55,6 +55,10 @@ def find_targets(
     if options.serial:
         return (_find_by_serial(root, generation, register, options, now),)
     of_name = issued.issued_under(register, options.name)
+    of_node = [entry for entry in left_behind.read_valid(root, generation, now) if entry.node == options.name]
+    if of_node:
+        of_applications = (target_of(entry, generation, now) for entry in of_name if entry.valid(now))
+        return (*(_left_behind_target(root, entry, generation, now) for entry in of_node), *of_applications)
     if not of_name:
         names = ", ".join(dict.fromkeys(entry.name for entry in register)) or "none"
         raise UsageError(
@@ -76,10 +80,7 @@ def build_revocations(
     *,
     planned: bool = False,
 ) -> Revocations:
-    """Add the targets to the revocations, with a list that we sign or with the one that was given.
-
-    With `planned`, the list is only for a plan: a placeholder CA signs instead of a CA whose key is encrypted.
-    """
+    """Add the targets to the revocations, with the list that was given, or with one from `signed_lists`."""
     signers = generation.authorities.by_port
     if options.crl:
         return import_lists(generation, targets, options.crl, signers, now)
@@ -87,19 +88,7 @@ def build_revocations(
     if not new:
         return generation.revocations
     _require_signing_keys(generation, new)
-    if planned:
-        signers = {
-            port: ca.placeholder(now) if ca.signs_after_consent else ca for port, ca in signers.items()
-        }
-    return crl.revoke(generation.revocations, new, signers, now)
-
-
-def with_revocations(before: Generation, revocations: Revocations) -> Generation:
-    if revocations == before.revocations:
-        return before
-    new = [entry for entry in revocations.entries if entry.serial not in before.revocations.serials]
-    changes = [f"revoked: {entry.name} {entry.serial}" for entry in new] or ["revocation list (new)"]
-    return replace(before, revocations=revocations, unsaved_changes=(*before.unsaved_changes, *changes))
+    return signed_lists(generation, new, now, planned=planned)
 
 
 def with_listed_ports(
@@ -170,23 +159,18 @@ def _find_by_serial(
         return ToRevoke(unknown, credential=None, in_register=False, known=False)
     (node, kind), credential, leaf = former
     name = f"the former {kind.value} certificate of {node}"
-    revoked = Revoked(serial, name, when=now, until=leaf.not_after, ports=_ports(kind, generation))
+    revoked = Revoked(serial, name, when=now, until=leaf.not_after, ports=accepting_ports(kind, generation))
     return ToRevoke(revoked, credential, in_register=False)
 
 
-def target_of(entry: Issued, generation: Generation, now: datetime) -> ToRevoke:
-    """A certificate without client usage cannot connect, so `verify_revocation` signs another with the same serial."""
-    credential = entry.credential if "client" in entry.leaf.usages else None
-    ports = _ports(Kind.CLIENT, generation)
-    revoked = Revoked(entry.leaf.serial, entry.name, when=now, until=entry.leaf.not_after, ports=ports)
-    return ToRevoke(revoked, credential)
-
-
-def _ports(kind: Kind, generation: Generation) -> tuple[Port, ...]:
-    """Return the ports that accept a certificate; with a shared CA, both."""
-    if generation.authorities.own_peer is None:
-        return ("client", "peer")
-    return ("peer",) if kind is Kind.PEER else ("client",)
+def _left_behind_target(
+    root: Path, entry: left_behind.LeftBehind, generation: Generation, now: datetime
+) -> ToRevoke:
+    name = f"the former {entry.kind.value} certificate of {entry.node}"
+    ports = accepting_ports(entry.kind, generation)
+    revoked = Revoked(entry.leaf.serial, name, when=now, until=entry.leaf.not_after, ports=ports)
+    former = former_leaf(root, entry.leaf.serial)
+    return ToRevoke(revoked, former[1] if former and "client" in entry.leaf.usages else None)
 
 
 def _parse_serial(text: str) -> str:

@@ -30,18 +30,13 @@ from ...pki.clients import client_certificates
 from ...pki.crl import ToRevoke
 from ...pki.generation import Generation
 from ...pki.keyring import Sealed
+from ...pki.revoking import with_revocations
 from ...pki.store import Store
 from ...plan.step import Plan, Stage, StageKind
 from ...values.dangers import Circumstance, Danger
 from ..clients import endpoint_change
 from .revocation_check import verify_revocation
-from .revocation_targets import (
-    RevokeOptions,
-    build_revocations,
-    find_targets,
-    with_listed_ports,
-    with_revocations,
-)
+from .revocation_targets import RevokeOptions, build_revocations, find_targets, with_listed_ports
 
 RESTARTS = (
     "every member restarts, one at a time, which closes the open connections of the revoked certificate"

@@ -14,6 +14,7 @@ from ...engine import tokens
 from ...engine.change import ChangeRun, Part
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.consent import Consent
+from ...engine.session.first_member import ask_first_member
 from ...engine.session.session import ConfirmedSession, Session
 from ...engine.session.task_policy import ClientUpdate
 from ...errors import Failed, Problem, Refused, mark_unchanged
@@ -21,7 +22,6 @@ from ...observed.clients.accounts import auth_is_on
 from ...plan.step import Fact, Plan
 from ...plan.steps.auth import ChangeAuth
 from ..patroni import patroni
-from ..unfinished.in_etcd import ask_first_member
 from .deliver import STEPS, deliver, forecast, survey
 from .planner import LacksUser
 from .state import Place, is_absent, observe_directories

@@ -12,9 +12,9 @@ from ...observed.state import ClusterState
 from ...pki.clients.client_certificates import departure_notes
 from ...pki.crl import Revocations, ToRevoke
 from ...pki.generation import Generation
+from ...pki.revoking import signed_lists, target_of, with_revocations
 from ...plan.step import Plan
 from ...values.dangers import Circumstance, Danger
-from ..certificates.revocation_targets import RevokeOptions, build_revocations, target_of, with_revocations
 from ..clients.departed import departed_certificates
 from . import enable_tls
 
@@ -56,9 +56,8 @@ class Departures:
         return plan.with_notes(self.notes)
 
     def _lists(self, *, planned: bool) -> Revocations:
-        return build_revocations(
-            self.before, self.targets, RevokeOptions(), datetime.now(UTC), planned=planned
-        )
+        new = (target.revoked for target in self.targets)
+        return signed_lists(self.before, new, datetime.now(UTC), planned=planned)
 
 
 def find_departures(session: Session, desired: DesiredState, state: ClusterState) -> Departures:

@@ -25,6 +25,7 @@ from ...observed import rows
 from ...observed.member.matching import peer_url
 from ...observed.member.member_state import Member
 from ...observed.state import ClusterState, HostState
+from ...pki import left_behind
 from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.permit import Permit, permit
@@ -140,6 +141,8 @@ def remove_from_inventory(session: Session, state: ClusterState, node: NodeSpec)
         raise Failed(f"{name} stays in {source.name}: {reason}", "see `members`, then run the task again")
     generation = session.certs.load()
     if generation and any(owner == name for owner, _ in generation.credentials):
+        if name not in state.hosts:  # so it was not cleaned
+            session.certs.store().append(left_behind.record_files(generation, name), left_behind.FOLDER)
         credentials = {
             (owner, kind): credential
             for (owner, kind), credential in generation.credentials.items()

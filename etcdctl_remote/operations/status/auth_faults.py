@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from ...desired.inventory.abilities import has_store
 from ...desired.inventory.client_limits import CHOOSE_AUTH, unenforced_limits
 from ...desired.inventory.model import ClusterSpec
+from ...engine.session.first_member import ask_first_member
 from ...engine.session.session import Session
 from ...observed.clients.accounts import auth_is_on
 from ...values.codes import Coded
-from ..unfinished.in_etcd import ask_first_member
 from ..unfinished.passwords import password_changes
 from .during_restore import AUTH_OFF
 

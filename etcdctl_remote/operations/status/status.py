@@ -41,7 +41,7 @@ from .auth_faults import AuthFindings, ask_about_auth, not_checked
 from .connection_faults import connection_faults
 from .connection_report import ConnectionFaults, PriorFindings
 from .during_restore import advise_during_restore
-from .open_access import unfinished_revocation
+from .open_access import unfinished_revocation, working_keys
 from .own_installation import not_ours, with_own_advice
 from .rejected_clients import rejected_clients
 from .stop_signals import MINUTE, find_told_to_stop, read_recent_logs
@@ -207,6 +207,7 @@ def _about_members(
         findings = [finding for finding in findings if finding.advice.code not in MENDED_BY_MEMBER_CHANGE]
     if facts.generation and state.has_quorum and not restoring:
         findings += seen_findings(Layer.WARNING, unfinished_revocation(facts.generation, state))
+        findings += seen_findings(Layer.WARNING, working_keys(session, facts.generation))
     if facts.auth.lacks_certificates:
         findings += seen_findings(Layer.WARNING, not_checked(cluster, restoring=restoring))
     if facts.network.blamed_topics or any(

@@ -2,16 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from contextlib import closing, suppress
-from typing import TypeVar
-
 from ...desired.layout import PAUSE_RECORD
+from ...engine.session.first_member import ask_first_member
 from ...engine.session.session import Session
-from ...etcd_api.gateway import ERRORS, MemberApi, to_base64
-from ...observed.member.answers import MEMBERS, TIMEOUT
-
-Answer = TypeVar("Answer")
+from ...etcd_api.gateway import MemberApi, to_base64
+from ...observed.member.answers import MEMBERS
 
 
 def has_our_pause(session: Session) -> bool:
@@ -48,18 +43,3 @@ def _has_second_user(etcd: MemberApi) -> bool:
 
     clients = [client_of(user) for user in user_names(etcd)]  # a change of passwords adds a user NAME@2
     return len(set(clients)) < len(clients)
-
-
-def ask_first_member(session: Session, question: Callable[[MemberApi], Answer]) -> Answer | None:
-    """Return the answer of the first member that gives one, or None. This needs no observation, and can run beside one."""
-    connections = session.contact.connections
-    if connections is None:
-        return None
-    serving = [name for name, host in dict(session.contact.last_seen).items() if host.health.serves_reads]
-    for name in sorted(session.fleet.hosts, key=lambda name: name not in serving):  # serving ones first
-        host = session.fleet.hosts[name]
-        with suppress(*ERRORS):
-            address = session.cluster.node(name).bind_address
-            with closing(connections.connect(host, address, session.cluster.ports.client, TIMEOUT)) as etcd:
-                return question(etcd)
-    return None

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import suppress
 
+from ...engine.session.first_member import ask_first_member
 from ...engine.session.session import Session
 from ...errors import UsageError
 from ...etcd_api.gateway import MemberApi
@@ -12,7 +13,6 @@ from ...observed.clients.accounts import is_ours
 from ...observed.member.auth import client_of, user_names
 from ...pki.clients import passwords
 from ...values.codes import Coded
-from .in_etcd import ask_first_member
 
 
 def password_changes(session: Session) -> list[Coded]:

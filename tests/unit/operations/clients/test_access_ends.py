@@ -5,6 +5,8 @@ The site has the clients `pg` on db1 and `billing` on app1.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+
 import pyrage
 import pytest
 from cryptography import x509
@@ -13,15 +15,21 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.engine import confirmation
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.certificates import revoke
-from etcdctl_remote.pki.store import Store
+from etcdctl_remote.pki.store import KEPT, Store
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from tests import exit_codes
 from tests.simulation.endings import deployed_site
+from tests.simulation.membership import MembershipWorld
 from tests.simulation.site import SiteWorld
 
 pytestmark = pytest.mark.slow
 
 CURRENT = "/etc/etcd/pki/current"  # a link to the files in use, named by their hash
+
+
+@dataclass
+class MembersSite(SiteWorld, MembershipWorld):
+    """A site whose members can change."""
 
 
 @pytest.fixture
@@ -69,7 +77,10 @@ def certificate_of_billing(terminal):
 @pytest.mark.parametrize("task", ["rotate-certs --if-needed", "rotate-certs --force", "rotate-certs --ca"])
 def test_only_deploy_gives_a_revoked_client_a_new_certificate(terminal, task):
     revoked = certificate_of_billing(terminal)
-    assert "Only `deploy` gives billing a new certificate" in terminal.must("certs.revoke --name billing").out
+    assert (
+        "` gives billing a new certificate, and it asks first"
+        in terminal.must("certs.revoke --name billing").out
+    )
     terminal.must(task)
     refused = terminal.run_as_script("deploy --confirm demo")
     assert refused.code == exit_codes.REFUSED
@@ -143,3 +154,26 @@ def test_an_encrypted_ca_signs_the_list_for_a_deleted_client(terminal):
     signed = x509.load_der_x509_crl(stored.revocations.files["ca.crl"])
     assert signed.is_signature_valid(stored.authorities.client.parsed.public_key())
     terminal.must("plan")
+
+
+def test_status_names_a_deleted_client_until_it_is_revoked(terminal):
+    terminal.edit(BILLING, "")
+    assert "run `certs.revoke --name billing" in advice(terminal)["keys-still-work"]
+    terminal.must("certs.revoke --name billing")
+    assert "keys-still-work" not in advice(terminal)
+
+
+@pytest.mark.parametrize("is_cleaned", [True, False])
+def test_status_names_a_removed_node_only_while_its_host_has_working_keys(tmp_path, monkeypatch, is_cleaned):
+    monkeypatch.setattr(revoke, "verify_revocation", lambda *_: None)
+    terminal = deployed_site(MembersSite, tmp_path, monkeypatch, size=4, with_auth=False)
+    if not is_cleaned:
+        terminal.world.take_away("n4")
+    terminal.must("remove-node --name n4")
+    for _ in range(KEPT):  # the generation with the node's certificates is deleted
+        terminal.must("rotate-certs --force")
+    if not is_cleaned:
+        assert "run `certs.revoke --name n4" in advice(terminal)["keys-still-work"]
+        terminal.must("certs.revoke --name n4")
+        assert len(revoked_names(terminal)) == 3
+    assert "keys-still-work" not in advice(terminal)
