@@ -66,7 +66,9 @@ def revoke(session: Session, consent: Consent, options: RevokeOptions) -> Plan:
     endpoint_change.refuse_pending(session)
 
     desired = apply.with_archives(session, desired, state, dry_run=consent.dry_run)
-    planned = with_signing_notes(plan(desired, state, before, targets), desired)
+    planned = plan(desired, state, before, targets)
+    obstacle = _obstacle_to_restarts(session, planned, state)
+    planned = with_signing_notes(_without_restarts(planned) if obstacle else planned, desired)
     signers = before.authorities.by_port.values()
     needs_sealed_key = not options.crl and any(isinstance(ca.key, Sealed) for ca in signers)  # encrypted
     if planned and needs_sealed_key:
@@ -75,10 +77,6 @@ def revoke(session: Session, consent: Consent, options: RevokeOptions) -> Plan:
     if consent.dry_run:
         check_dry_run(session, planned, state)
         return planned.with_notes(coverage)
-
-    obstacle = _obstacle_to_restarts(session, planned, state)
-    if obstacle:
-        planned = _without_restarts(planned)
 
     def install_lists(session: ConfirmedSession) -> Plan:
         signed, signed_plan = desired, planned
@@ -130,8 +128,7 @@ def _obstacle_to_restarts(session: Session, planned: Plan, state: ClusterState) 
 
 def _without_restarts(planned: Plan) -> Plan:
     switches = tuple(stage for stage in planned.stages if stage.kind is StageKind.SWITCH_CERTIFICATES)
-    notes = tuple(NO_RESTARTS if note == RESTARTS else note for note in planned.notes)
-    return replace(planned, stages=switches, notes=notes)
+    return replace(planned, stages=switches, notes=(*planned.dangers, NO_RESTARTS))
 
 
 def _not_restarted(obstacle: Refused) -> Failed:

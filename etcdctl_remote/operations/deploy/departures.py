@@ -51,8 +51,8 @@ class Departures:
         plan = plan.with_dangers(
             Danger(Circumstance.LOCKS_OUT, f"the client {name} {text}") for name in names
         )
-        if self.signs_after_consent and ENCRYPTED_KEY_NOTE not in plan.notes:
-            plan = plan.with_notes([ENCRYPTED_KEY_NOTE])
+        if self.signs_after_consent:
+            plan = replace(plan, notes=tuple(dict.fromkeys((*plan.notes, ENCRYPTED_KEY_NOTE))))
         return plan.with_notes(self.notes)
 
     def _lists(self, *, planned: bool) -> Revocations:

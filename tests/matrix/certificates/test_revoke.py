@@ -11,6 +11,7 @@ import shutil
 import ssl
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from http.client import HTTPSConnection
 from pathlib import Path
 
@@ -26,6 +27,7 @@ from etcdctl_remote.lab.model import Lab, LabNode
 from tests import exit_codes
 from tests.cluster import drive, saved_cluster
 from tests.cluster.client_access import members_accept, run_printed_etcdctl
+from tests.cluster.folders import run_with_confirm
 from tests.cluster.traffic import traffic
 from tests.lab.fixture_types import NEWEST, Release
 
@@ -138,7 +140,7 @@ def revoke_by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None
     revoke_unknown = ("certs.revoke", "--serial", f"serial={UNKNOWN_SERIAL}", "-y")
     refused = drive.run(lab3, *revoke_unknown)
     assert refused.code == exit_codes.REFUSED, refused  # not confirmed
-    drive.assert_line(refused, "error: ", "no certificate with this serial is known")
+    drive.assert_line(refused, "unknown-serial: ", "no certificate with this serial is known")
     drive.assert_line(refused, f"to confirm, give --confirm {lab3.name}")
     before = drive.pids(lab3)
     done = drive.must(lab3, *revoke_unknown, "--confirm", lab3.name, "--allow", "unknown-serial")
@@ -199,3 +201,21 @@ def test_etcd_3_4_refuses_a_revoked_certificate(
     drive.must(lab, "certs.revoke", "--name", "app", "--confirm", lab.name)
     assert members_accept(lab, release, command) == {False}
     drive.assert_converged(lab)
+
+
+def test_status_names_the_keys_on_an_uncleaned_host_until_they_are_revoked(lab3, programs, tmp_path):
+    n1, n2, n3 = lab3.nodes
+    saved_cluster.restore(lab3)
+    drive.shorten_connect_timeout(lab3)
+    for name in ("ca.crt", "etcdctl.crt", "etcdctl.key"):
+        (tmp_path / name).write_text(execute(n3, 'cat "$1"', f"{drive.PKI}/{name}"))
+    files = f"--cacert={tmp_path}/ca.crt --cert={tmp_path}/etcdctl.crt --key={tmp_path}/etcdctl.key"
+    as_n3 = (replace(lab3, nodes=(n1, n2)), programs(NEWEST), f"etcdctl --endpoints= {files} get probe")
+    execute(n3, "systemctl stop etcd ssh")
+    run_with_confirm(lab3, "remove-node", "--name", "n3")
+    assert members_accept(*as_n3) == {True}
+    assert "`certs.revoke --name n3" in " ".join(drive.document(lab3, "status")["advice"])
+
+    run_with_confirm(lab3, "certs.revoke", "--name", "n3")
+    assert members_accept(*as_n3) == {False}
+    assert "keys-still-work" not in drive.document(lab3, "status")["advice_codes"]

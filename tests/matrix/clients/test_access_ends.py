@@ -2,17 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import declared_clients as clients
-from tests.cluster import drive, saved_cluster
-from tests.cluster.client_access import members_accept
+from tests.cluster import drive
 from tests.cluster.folders import run_with_confirm
-from tests.lab.fixture_types import NEWEST
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -33,9 +28,7 @@ def test_only_deploy_lets_a_revoked_client_in_again(lab_factory):
     lab = lab_factory(nodes=1)
     clients.declare(lab, app=APP)
     drive.deploy(lab)
-    drive.assert_line(
-        run_with_confirm(lab, "certs.revoke", "--name", "app"), "Only `deploy", "gives app a new"
-    )
+    assert "Only `deploy` gives app" in run_with_confirm(lab, "certs.revoke", "--name", "app").out
 
     cron = drive.must(lab, "rotate-certs", "--if-needed", "-y")
     assert cron.out + cron.err == ""
@@ -80,21 +73,3 @@ def test_a_deleted_client_loses_its_access_without_auth(lab_factory):
     run_with_confirm(lab, "deploy", "--allow", "locks-out")
     assert not can_write(lab)
     drive.assert_converged(lab)
-
-
-def test_status_names_the_keys_on_an_uncleaned_host_until_they_are_revoked(lab3, programs, tmp_path):
-    n1, n2, n3 = lab3.nodes
-    saved_cluster.restore(lab3)
-    drive.shorten_connect_timeout(lab3)
-    for name in ("ca.crt", "etcdctl.crt", "etcdctl.key"):
-        (tmp_path / name).write_text(execute(n3, 'cat "$1"', f"{drive.PKI}/{name}"))
-    files = f"--cacert={tmp_path}/ca.crt --cert={tmp_path}/etcdctl.crt --key={tmp_path}/etcdctl.key"
-    as_n3 = (replace(lab3, nodes=(n1, n2)), programs(NEWEST), f"etcdctl --endpoints= {files} get probe")
-    execute(n3, "systemctl stop etcd ssh")
-    run_with_confirm(lab3, "remove-node", "--name", "n3")
-    assert members_accept(*as_n3) == {True}
-    assert "`certs.revoke --name n3" in " ".join(drive.document(lab3, "status")["advice"])
-
-    run_with_confirm(lab3, "certs.revoke", "--name", "n3")
-    assert members_accept(*as_n3) == {False}
-    assert "keys-still-work" not in drive.document(lab3, "status")["advice_codes"]
