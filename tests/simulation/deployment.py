@@ -146,9 +146,15 @@ class Deployment:
         return SimulatedSession(self.cluster, Fleet(hosts), journal, ui, self.lost, world=self.world)
 
     def rotate(
-        self, due: Due = WHEN_DUE, *, back: bool = False, dry_run: bool = False, confirm: str = ""
+        self,
+        due: Due = WHEN_DUE,
+        *,
+        back: bool = False,
+        dry_run: bool = False,
+        confirm: str = "",
+        allow: str = "",
     ) -> Plan:
-        consent = unattended_consent(self.shown, dry_run=dry_run, confirm=confirm)
+        consent = unattended_consent(self.shown, dry_run=dry_run, confirm=confirm, allow=allow)
         return roll_back(self.session(), consent) if back else rotate(self.session(), consent, due)
 
     def replace_ca(

@@ -3,7 +3,7 @@
 The store keeps each version of the certificates as a *generation*. The nodes' certificates (leaves) are switched as in
 `rotate.py`. If the CAs differ too, every member restarts, by deploy's plan. Dangers, and what is done about them:
 
-- A CA that was dropped, maybe because its key leaked, is trusted again: the plan names it.
+- A CA that was dropped, maybe because its key leaked, is trusted again: that is a danger, which names it.
 - A CA is dropped, from which an application has its certificate: a danger that names the application.
 - The former leaves have expired, were revoked, or belong to a destroyed cluster: refused.
 """
@@ -50,7 +50,7 @@ def roll_back(session: Session, consent: Consent) -> Plan:
     plan = planner.plan(desired, state) if needs_restarts else rotate.plan(desired, state, now)
     plan = with_signing_notes(plan, desired)
     title = f"roll back to the previous certificates of {cluster.name}"
-    plan = replace(plan, title=title, notes=(*plan.notes, *_trust_changes(current, desired.generation)))
+    plan = replace(plan, title=title).then(_trust_changes(current, desired.generation))
     plan = plan.with_dangers(_lockouts(holders(session.certs.store().root, current, now), desired.generation))
     if not consent.dry_run:
         refuse_rejected_leaves(session, desired, state, tuple(plan.hosts))
@@ -67,18 +67,27 @@ def roll_back(session: Session, consent: Consent) -> Plan:
     return plan
 
 
-def _trust_changes(current: Generation, former: Generation) -> Iterator[str]:
-    """Name the CAs that a rollback trusts again (perhaps dropped for a reason), and those that it drops."""
-    bundles = ((current.ca_bundle, former.ca_bundle), (current.peer_ca_bundle, former.peer_ca_bundle))
-    for current_bundle, former_bundle in bundles:
-        for ca in set(chain.load(former_bundle)) - set(chain.load(current_bundle)):
-            yield (
-                f"the removed CA {plain_name(ca.subject)!r} will be trusted again, "
-                "and every member restarts. "
-                "Do not roll back if its key may have leaked"
-            )
-        for ca in set(chain.load(current_bundle)) - set(chain.load(former_bundle)):
-            yield f"the CA {plain_name(ca.subject)!r} will no longer be trusted, and every member restarts"
+def _trust_changes(current: Generation, former: Generation) -> Plan:
+    """Name the CAs that a rollback drops, and as dangers those that it trusts again."""
+    notes = tuple(
+        f"the CA {name!r} will no longer be trusted, and every member restarts"
+        for name in _trusted_only_by(current, other=former)
+    )
+    return Plan("", notes=notes).with_dangers(
+        Danger(
+            Circumstance.LETS_IN,
+            f"the removed CA {name!r} will be trusted again: "
+            "whoever has its key, or a certificate from it, gets access",
+        )
+        for name in _trusted_only_by(former, other=current)
+    )
+
+
+def _trusted_only_by(generation: Generation, other: Generation) -> list[str]:
+    """Name the CAs that `generation` trusts on a port where `other` does not."""
+    for_clients = set(chain.load(generation.ca_bundle)) - set(chain.load(other.ca_bundle))
+    for_peers = set(chain.load(generation.peer_ca_bundle)) - set(chain.load(other.peer_ca_bundle))
+    return sorted(plain_name(ca.subject) for ca in for_clients | for_peers)
 
 
 def _lockouts(applications: Iterable[Holder], former: Generation) -> Iterator[Danger]:

@@ -61,12 +61,14 @@ def check_older_store_is_refused(lab: Lab, backup: Path) -> None:
 
 
 def roll_back(lab: Lab, former_files: Files) -> None:
-    """Undo the last phase of the replacement, which removed the old CA. Each member restarts once, and the task warns."""
+    """Undo the last phase of the replacement, which removed the old CA. That is a danger, and each member restarts once."""
     starts = drive.start_counts(lab)
-    done = drive.must(lab, "rotate-certs", "--back", "-y")
-    drive.assert_line(
-        done, "the removed CA", "will be trusted again", "Do not roll back if its key may have leaked"
-    )
+    refused = drive.run(lab, "rotate-certs", "--back", "-y")
+    assert refused.code == exit_codes.REFUSED, refused
+    drive.assert_line(refused, "lets-in", "the removed CA", "will be trusted again")
+    assert peer_statuses(lab, former_files) == {0}
+
+    drive.must(lab, "rotate-certs", "--back", "--confirm", lab.name, "--allow", "lets-in")
     assert authorities.restart_counts(lab, starts) == {1}
     assert peer_statuses(lab, former_files) == {200}
     drive.must(lab, "health")

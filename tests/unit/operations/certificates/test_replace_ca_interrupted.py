@@ -121,7 +121,7 @@ def test_rollback_goes_back_one_state_from_each_state(
     deployment.replace_ca(pause=pause)
     starts_before = deployment.starts()
 
-    plan = deployment.rotate(back=True)
+    plan = deployment.rotate(back=True, confirm="demo", allow="lets-in")
 
     assert ca_state(deployment) is state_after
     assert plan.title == "roll back to the previous certificates of demo"
@@ -154,7 +154,7 @@ def test_rollback_killed_at_any_step_is_finished_by_deploy(
         deployment.replace_ca(pause=pause)
         deployment.world.steps_until_kill = steps_done
         try:
-            deployment.rotate(back=True)
+            deployment.rotate(back=True, confirm="demo", allow="lets-in")
         except Crash:
             deployment.world.steps_until_kill = None
             state_at_kill = ca_state(deployment)
@@ -179,7 +179,7 @@ def test_interrupted_replacement_can_be_rolled_back(
         deployment.replace_ca()
     deployment.world.steps_until_kill = None
     state_at_kill = ca_state(deployment)
-    deployment.rotate(back=True)
+    deployment.rotate(back=True, confirm="demo", allow="lets-in")
     previous_state = {
         State.TRUST_BOTH: None,
         State.NEW_LEAVES: State.TRUST_BOTH,

@@ -45,6 +45,20 @@ def test_rollback_restores_the_previous_leaves_without_a_restart(make_deployment
     deployment.assert_converged()
 
 
+@pytest.mark.parametrize(("pki", "ca_count"), [("", 2), ("peer_ca: same", 1)])
+def test_script_does_not_trust_a_removed_ca_again(make_deployment, pki, ca_count):
+    deployment = make_deployment(pki=pki)
+    deployment.replace_ca()
+    before = deployment.stored_certificates.state_when_read, deployment.starts()
+
+    for confirm in ("", "demo"):
+        with pytest.raises(Refused, match="will be trusted again"):
+            deployment.rotate(back=True, confirm=confirm)
+
+    assert [danger.code for danger in deployment.shown[-1].dangers] == ["lets-in"] * ca_count
+    assert (deployment.stored_certificates.state_when_read, deployment.starts()) == before
+
+
 def test_rollback_is_refused_without_earlier_certificates(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     with pytest.raises(Refused, match="has no earlier certificates"):
