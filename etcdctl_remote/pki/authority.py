@@ -76,7 +76,7 @@ class Authority:
         """Create a self-signed CA that expires at `end`."""
         key = new_key(key_type)
         serial = x509.random_serial_number()
-        subject = x509_name(f"{name[:_MAX_CA_NAME]} {serial % 16**8:08x}")
+        subject = x509_name(f"{name[:_MAX_CA_NAME]}{_name_suffix(serial)}")
         start = _whole_seconds(now) - BACKDATE
         usage = _key_usage(key_cert_sign=True, crl_sign=True)
         identifier = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
@@ -195,6 +195,12 @@ class Authority:
         return self.key is None and not self.is_external
 
     @property
+    def is_imported(self) -> bool:
+        """Whether another tool has created this CA, and may have signed with it. Ours are known by their names."""
+        is_ours = self.common_name.endswith(_name_suffix(self.parsed.serial_number))
+        return not (is_ours or self.is_external)
+
+    @property
     def signs_after_consent(self) -> bool:
         """Whether signing needs an external CA or an encrypted key. If so, it waits until a plan is confirmed."""
         return self.is_external or isinstance(self.key, Sealed)
@@ -234,6 +240,11 @@ class Authority:
     @cached_property
     def _signer(self) -> PrivateKey:
         return load_key(self.decrypted_key)
+
+
+def _name_suffix(serial: int) -> str:
+    """Return the end of the common name of a CA that we create. Stored CAs have it: never change it."""
+    return f" {serial % 16**8:08x}"
 
 
 def requested_extensions(profile: Profile, key: PublicKey) -> list[tuple[x509.ExtensionType, Critical]]:

@@ -4,7 +4,8 @@ A replacement has three states, each a `Generation` of the store: TRUST_BOTH, NE
 new CA in every application's CA file. The third needs a certificate of the new CA for each. The store's *register* lists
 the applications and their files. A run stops before a state that would lock one out. The next run shows that as a
 danger, and `--allow locks-out` accepts all lockouts in advance. After `certs.restore --from-hosts` the register is lost,
-so the operator has to confirm both the second and the third state.
+and it never had what another tool signed with an imported CA. The operator then has to confirm both the second and the
+third state.
 """
 
 from __future__ import annotations
@@ -120,13 +121,27 @@ class Applications:
         state = rotation.require_rotation(current).state
         if "client" not in rotation.ports_being_replaced(current) or state is State.TRUST_NEW:
             return None
-        old, new = _old_and_new_client_ca(current)
+        old, _ = _old_and_new_client_ca(current)
+        known = self._lockout_of_holders(current)
+        if self._register_is_complete(old):
+            return known
+        unknown = self._lockout_without_register(current)
+        if known is None:
+            return unknown
+        advice = f"{unknown.advice}. For those that the store knows, {known.advice}"
+        return Lockout((*unknown.applications, *known.applications), advice)
+
+    def _register_is_complete(self, ca: Authority) -> bool:
+        """Whether the register has every certificate that this CA has signed for an application."""
         registered = [entry.leaf for entry in read_register(self.store) if not entry.carried_over]
-        # A lost key, and no registered certificate of that CA, show that the store was rebuilt from the hosts.
-        if old.key_lost and not any(
-            old.has_signed(leaf.certificate, leaf.intermediates) for leaf in registered
-        ):
-            return self._lockout_without_register(current)
+        has_entry = any(ca.has_signed(leaf.certificate, leaf.intermediates) for leaf in registered)
+        was_rebuilt_from_hosts = ca.key_lost and not has_entry
+        return not (was_rebuilt_from_hosts or ca.is_imported)
+
+    def _lockout_of_holders(self, current: Generation) -> Lockout | None:
+        """Describe the lockout of the applications in the register; None if all are ready for the next state."""
+        state = rotation.require_rotation(current).state
+        _, new = _old_and_new_client_ca(current)
         current_holders = holders(self.store, current, self.now)
         if state is State.TRUST_BOTH:
             affected = [holder for holder in current_holders if not holder.trusts_all(new.root_pem)]
@@ -190,7 +205,7 @@ class Applications:
             yield f"{renewal}: {', '.join(concerned)}{caveat}"
 
     def _lockout_without_register(self, current: Generation) -> Lockout:
-        """Describe the lockout when the register is lost: what every application needs."""
+        """Describe the lockout when the register lacks applications: what every application needs."""
         old, new = (ca.common_name for ca in _old_and_new_client_ca(current))
         lost = "the certificate store does not know who uses the old CA, so you must"
         if rotation.require_rotation(current).state is State.TRUST_BOTH:

@@ -148,7 +148,12 @@ def test_next_steps_lead_to_our_own_user_and_two_cas(lab3, tmp_path):
         # Give the peers a CA of their own.
         adopting.edit(lab3, pki={**inventory["pki"], "peer_ca": "separate"})
         drive.assert_fails(lab3, exit_codes.REFUSED, "`rotate-certs --ca`")
-        drive.must(lab3, "rotate-certs", "--ca", "--confirm", lab3.name)
+        # The store does not know the old clients, so the task stops before it would lock them out.
+        stopped = drive.run(lab3, "rotate-certs", "--ca", "-y")
+        assert stopped.code == exit_codes.REFUSED, stopped
+        drive.assert_line(stopped, "paused after state 1", "would lock out every application")
+        assert installers.etcdctl(lab3.nodes[0], installer, "get", "precious").split() == ["precious", "kept"]
+        drive.must(lab3, "rotate-certs", "--ca", "--confirm", lab3.name, "--allow", "locks-out")
         issuers = {
             drive.served_certificate(lab3.nodes[0], port).issuer.rfc4514_string() for port in (2379, 2380)
         }

@@ -24,6 +24,7 @@ from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.local.shared_files import ExistingFile
 from etcdctl_remote.operations.certificates.export import export
 from etcdctl_remote.operations.certificates.issue import issue
+from etcdctl_remote.pki import authority
 from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.clients.delivery import deliveries, holders
 from etcdctl_remote.pki.crl import Revoked, revoke
@@ -390,8 +391,29 @@ def test_a_rollback_that_drops_the_ca_of_an_application_is_a_danger(
     deployment.replace_ca(pause="before-drop", asker=Person(agrees=True))
     deployment.replace_ca(asker=Person(agrees=True))
     assert ca_state(deployment) is None
-    deployment.rotate(back=True)
+    deployment.rotate(back=True, confirm="demo", allow="lets-in")
 
     with pytest.raises(Refused, match="locks-out: will be locked out: billing"):
         deployment.rotate(back=True, confirm="demo")
     assert ca_state(deployment) is State.NEW_LEAVES
+
+
+def test_replacement_of_an_imported_ca_stops_for_applications_that_the_store_never_knew(
+    make_deployment, monkeypatch, tmp_path
+):
+    with monkeypatch.context() as other_tool:
+        other_tool.setattr(authority, "_name_suffix", lambda serial: " of another tool")
+        deployment = make_deployment()
+    issue_certificate(deployment, tmp_path / "known", name="known")
+
+    for reached in (State.TRUST_BOTH, State.NEW_LEAVES):
+        with pytest.raises(Refused, match=r"would lock out every application .*, known \(") as caught:
+            deployment.replace_ca(confirm="demo")
+        assert "--name known" in caught.value.hint
+        assert ca_state(deployment) is reached
+        pause = "before-drop" if reached is State.TRUST_BOTH else ""
+        deployment.replace_ca(pause=pause, confirm="demo", allow="locks-out")
+
+    # The new CA is ours, so the store knows all its certificates.
+    deployment.replace_ca()
+    assert ca_state(deployment) is None
