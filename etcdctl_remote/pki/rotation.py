@@ -106,18 +106,22 @@ def next_ca_state(generation: Generation) -> Generation:
     return replace(later, unsaved_changes=(*generation.unsaved_changes, *lines))
 
 
-def replace_at_once(generation: Generation, cluster: ClusterSpec, now: datetime) -> Generation:
-    """Replace expired CAs in one step: an expired CA cannot be trusted during a transition.
+def replace_at_once(
+    generation: Generation, cluster: ClusterSpec, now: datetime, stranded: Collection[Which] = ()
+) -> Generation:
+    """Replace expired CAs, and those of the `stranded` ports, in one step: a transition needs valid old certificates.
 
     CAs that an unfinished replacement has already created are reused.
     """
     successors = generation.authorities
     if generation.rotation and generation.rotation.state is State.TRUST_BOTH:
         successors = generation.rotation.other
-    if ports := expired_ports(successors, now):
+    without_key = {which for which in stranded if successors.by_port[which].key_lost}
+    if ports := expired_ports(successors, now) | without_key:
         successors = _create_successors(successors, cluster, now, ports)
+    reason = "the old CA's key is lost" if stranded else "the old CA has expired"
     lines = [
-        f"{_describe(ca)} (new, used immediately because the old CA has expired)"
+        f"{_describe(ca)} (new, used immediately because {reason})"
         for ca in _added_cas(generation.authorities, successors)
     ]
     return replace(
@@ -130,6 +134,14 @@ def replace_at_once(generation: Generation, cluster: ClusterSpec, now: datetime)
 
 def expired_ports(authorities: Authorities, now: datetime) -> frozenset[Which]:
     return frozenset(which for which, ca in authorities.by_port.items() if ca.not_after <= now)
+
+
+def stranded_ports(generation: Generation, now: datetime) -> frozenset[Which]:
+    """Return the ports with an expired leaf that cannot be renewed, because the key of their CA is lost."""
+    authorities = generation.authorities
+    expired = {kind for (_, kind), leaf in generation.leaves.items() if leaf.not_after <= now}
+    needed_cas = [authorities.signer(kind) for kind in expired]
+    return frozenset(which for which, ca in authorities.by_port.items() if ca.key_lost and ca in needed_cas)
 
 
 def ports_being_replaced(generation: Generation) -> frozenset[Which]:

@@ -3,10 +3,14 @@
 An expired CA cannot be trusted next to a new one, so the new CA is installed everywhere and all members restart
 together. That interrupts the existing connections, so the operator has to confirm with the cluster's name.
 `rotate` and `replace_ca` both lead here. A `Generation` is one version of the store's CAs and node certificates (leaves).
+
+Expired leaves whose CA has lost its key need the same repair. But the key may still turn up, and the applications'
+certificates may still be valid. So only `rotate-certs --ca` does that, and it is a danger.
 """
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
 
@@ -22,7 +26,7 @@ from ...engine.rollout.trials.new_certificates import refuse_invalid_leaves
 from ...engine.session.consent import Consent
 from ...engine.session.laptop_clock import refuse_wrong_clock
 from ...engine.session.session import ConfirmedSession, Session
-from ...errors import Failed
+from ...errors import Failed, Refused
 from ...observed.state import ClusterState
 from ...pki import rotation
 from ...pki.generation import Generation, State
@@ -33,6 +37,7 @@ from ...plan.quorum_gate import Act, Intent, Risk
 from ...plan.reconcile import files
 from ...plan.step import LossNote, Plan, Stage, Step
 from ...plan.steps.node import RestartEtcd, StartEtcd
+from ...values.dangers import Circumstance, Danger
 
 COST = LossNote(
     "all members restart together: clients that are still connected lose service for some seconds",
@@ -42,6 +47,12 @@ LEFT_OUT = "{name} is left out: {why}; run the task again when it is back"
 SECRETS_STAY = (
     "the nodes' secrets for etcd's auth stay; if a host was compromised, run `rotate-certs --ca` afterwards"
 )
+KEY_LOST = "node certificates have expired, and the key of their CA is not on this computer"
+FIND_THE_KEY = (
+    "if there is a copy of the certificate store, run `certs.restore --from FILE`. If another tool created the CA, "
+    "run `adopt --import CERT,KEY`. Then `rotate-certs` renews the certificates, and no application needs new files"
+)
+NEW_FILES = "until it has the new ca.crt and a new certificate (`certs.issue --name NAME --out FOLDER`)"
 
 
 def replace_expired_ca(session: Session, consent: Consent, generation: Generation) -> Plan:
@@ -50,10 +61,27 @@ def replace_expired_ca(session: Session, consent: Consent, generation: Generatio
     now = datetime.now(UTC)
     if rotation.expired_ports(generation.authorities, now):
         generation = renew_leaves(rotation.replace_at_once(generation, cluster, now), cluster, now)
-    desired = DesiredState(cluster, generation)
+    return _switch_at_once(session, consent, generation, Plan(f"replace the expired CA of {cluster.name}"))
+
+
+def replace_lost_ca(session: Session, consent: Consent, stored: Generation, now: datetime) -> Plan:
+    """Replace the CAs that cannot renew their expired leaves; return the plan that was carried out."""
+    cluster = session.cluster
+    replaced = rotation.replace_at_once(stored, cluster, now, rotation.stranded_ports(stored, now))
+    preface = Plan(f"replace the lost CA of {cluster.name}")
+    preface = preface.with_objection(Refused(f"{KEY_LOST}; nothing was changed", FIND_THE_KEY))
+    if "client" in rotation.ports_being_replaced(replaced):
+        lockout = f"will be locked out: every application outside `clients`, {NEW_FILES}"
+        preface = preface.with_dangers([Danger(Circumstance.LOCKS_OUT, lockout)])
+    return _switch_at_once(session, consent, renew_leaves(replaced, cluster, now), preface)
+
+
+def _switch_at_once(session: Session, consent: Consent, generation: Generation, preface: Plan) -> Plan:
+    """Bring all members to `generation`. `preface` has the plan's title, and what the operator must know first."""
+    desired = DesiredState(session.cluster, generation)
     state = apply.observe(session, desired)
     refuse_wrong_clock(state)
-    planned = with_signing_notes(plan(desired, state), desired)
+    planned = preface.then(with_signing_notes(plan(desired, state), desired))
     if not (consent.dry_run or generation.pending_requests):
         refuse_invalid_leaves(desired, state)
     install = partial(_install_new_ca, desired=desired, state=state, planned=planned)
@@ -69,7 +97,7 @@ def _install_new_ca(
 ) -> tuple[DesiredState, Plan]:
     if desired.generation.pending_requests:  # the plan had placeholders: the real leaves are signed only now
         desired = apply.sign_certificates(session, desired)
-        planned = plan(desired, state)
+        planned = replace(planned, stages=plan(desired, state).stages)
         refuse_invalid_leaves(desired, state)
     apply.save_and_execute(session, desired, state, planned)
     return desired, planned
@@ -129,7 +157,7 @@ def plan(desired: DesiredState, state: ClusterState) -> Plan:
     secrets_note = [SECRETS_STAY] if desired.generation.auth_secrets else []
     left_out_notes = [LEFT_OUT.format(name=name, why=why) for name, why in state.unreachable.items()]
     return Plan(
-        f"replace the expired CA of {desired.cluster.name}",
+        f"replace the CA of {desired.cluster.name}",
         tuple(stage for stage in stages if stage.steps),
         (*desired.generation.change_lines, COST, *secrets_note, *left_out_notes),
         left_out=tuple(state.unreachable),

@@ -15,7 +15,7 @@ from __future__ import annotations
 import base64
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from datetime import datetime
+from datetime import UTC, datetime
 
 from ... import scripts
 from ...desired.inventory.model import ClusterSpec
@@ -26,7 +26,7 @@ from ...engine.session.ownership import has_our_name
 from ...engine.session.session import Session
 from ...errors import Failed, Problem, Refused, gather, message_without_host
 from ...observed.state import ClusterState, HostState
-from ...pki import from_nodes, history, shared_secrets
+from ...pki import from_nodes, history, rotation, shared_secrets
 from ...pki.archive import StoreArchive, tree, write
 from ...pki.clients import client_certificates, passwords
 from ...pki.from_nodes import NAMES, Files
@@ -34,6 +34,7 @@ from ...pki.generation import Generation
 from ...pki.store import Store
 from ...remote.host import Command, Host
 from ...remote.sudo_log import DETECT_RECORDING, parse_recording
+from . import expired_ca
 from .restore import signing_key_file, staging_store, swap_in
 
 UNKNOWN_CERTIFICATES = (
@@ -219,7 +220,9 @@ def _notes(
         "The next `deploy` removes it there"
         for name, holders in from_nodes.minority_cas(files).items()
     ]
-    if generation.authorities.client.key_lost:
+    if rotation.stranded_ports(generation, datetime.now(UTC)):
+        notes.append(f"{expired_ca.KEY_LOST}: run `rotate-certs --ca`, which shows the ways to repair that")
+    elif generation.authorities.client.key_lost:
         notes += [
             "the existing certificates keep working, but the CA keys are lost, "
             "so no new certificate can be signed. "

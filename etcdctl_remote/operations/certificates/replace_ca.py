@@ -11,7 +11,7 @@ etcd reads its CAs only at its start, so the first and the last state take a rol
 - A compromised host also had the secrets for etcd's auth. The first state replaces them.
 - The key of a new CA is lost if this folder is lost: with `pki.shared`, the key is shared before a host trusts the CA.
 - A restart breaks a link that only an old connection kept alive: new connections are tried first.
-- Restarts need a quorum and every host. An expired CA cannot be trusted beside a new one: see `expired_ca`.
+- Restarts need a quorum and every host. If the CA has expired, or cannot renew expired leaves, see `expired_ca`.
 """
 
 from __future__ import annotations
@@ -76,6 +76,9 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     _refuse_unfinished_if_fresh(stored, task)
     if rotation.expired_ports(stored.authorities, now):
         return expired_ca.replace_expired_ca(session, consent, stored)
+    if rotation.stranded_ports(stored, now) and not cluster.pki.external:
+        _refuse_partial_replacement(task)
+        return expired_ca.replace_lost_ca(session, consent, stored, now)
     refuse_lacking(cluster, stored)
 
     desired = DesiredState(cluster, session.certs.prepare(replacing=True))
@@ -188,6 +191,16 @@ def _refuse_unfinished_if_fresh(generation: Generation, task: CaRequest) -> None
         raise Refused(
             Coded("ca-replacement-unfinished", NOT_FRESH),
             "finish it with `rotate-certs --ca`, then run `rotate-certs --ca --fresh` again",
+        )
+
+
+def _refuse_partial_replacement(task: CaRequest) -> None:
+    """Refuse the flags that limit a replacement, because one without valid leaves would go beyond them."""
+    if task.pause or set(task.which) != rotation.BOTH:
+        flag = f"--pause-{task.pause}" if task.pause else "--ca-only"
+        raise Refused(
+            f"{flag} is not possible: {expired_ca.KEY_LOST}; nothing was changed",
+            f"{expired_ca.FIND_THE_KEY}. Otherwise run `rotate-certs --ca`, which replaces the CA in one step",
         )
 
 

@@ -5,6 +5,7 @@ A *leaf* is a node's certificate, as opposed to a CA's. The *store* is the folde
 
 from __future__ import annotations
 
+import shutil
 import time
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
@@ -19,7 +20,7 @@ from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.renewal import renew_leaves
 from etcdctl_remote.pki.store import Store
 from tests import exit_codes
-from tests.cluster import drive, saved_cluster
+from tests.cluster import authorities, drive, saved_cluster
 from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -49,6 +50,15 @@ def install_by_hand(lab: Lab, store: Store) -> None:
             execute(node, f'printf %s "$1" >{drive.PKI}/{name}', text.decode())
 
 
+def expire_leaves(lab: Lab, cluster: ClusterSpec, store: Store) -> None:
+    """Give the store and all members leaves that were issued five days ago, for one day."""
+    generation = store.load()
+    assert generation is not None
+    short_lived = replace(cluster, pki=replace(cluster.pki, leaf_days=1))
+    store.save(renew_leaves(generation, short_lived, datetime.now(UTC) - timedelta(days=5), Due(force=True)))
+    install_by_hand(lab, store)
+
+
 def fault_verdicts(lab: Lab) -> set[str]:
     """Run `certs` as a monitoring script would, and return the verdicts of its faults."""
     done = drive.run(lab, "certs", "--fail-within", "1d", "-o", "json")
@@ -62,12 +72,7 @@ def test_expired_leaves_are_renewed_without_restarting_running_members(lab3: Lab
     drive.put(lab3.nodes[0], "before", "1")
 
     # Give all members expired certificates, and stop n2.
-    generation = store.load()
-    assert generation is not None
-    short_lived = replace(cluster, pki=replace(cluster.pki, leaf_days=1))
-    # Leaves that were issued five days ago, for one day.
-    store.save(renew_leaves(generation, short_lived, datetime.now(UTC) - timedelta(days=5), Due(force=True)))
-    install_by_hand(lab3, store)
+    expire_leaves(lab3, cluster, store)
     stopped = lab3.nodes[1]
     execute(stopped, "systemctl stop etcd.service")
     pids = drive.pids(lab3)
@@ -87,6 +92,32 @@ def test_expired_leaves_are_renewed_without_restarting_running_members(lab3: Lab
         name: pid for name, pid in pids.items() if name != stopped.name
     }
     assert drive.get(lab3.nodes[2], "before") == "1"
+    drive.assert_converged(lab3)
+
+
+def test_expired_leaves_of_a_lost_store_get_new_cas_in_place(lab3, tmp_path, programs):
+    cluster, store = create_backdated_store(lab3, ago=timedelta(days=10))
+    drive.deploy(lab3)
+    drive.put(lab3.nodes[0], "before", "1")
+    expire_leaves(lab3, cluster, store)
+    shutil.rmtree(store.root)
+    pids = drive.pids(lab3)
+
+    drive.assert_line(
+        drive.must(lab3, "certs.restore", "--from-hosts"), "have expired", "`rotate-certs --ca`"
+    )
+    for flags in ((), ("--ca",)):
+        refused = drive.run(lab3, "rotate-certs", *flags, "--confirm", lab3.name)
+        assert refused.code == exit_codes.REFUSED, refused
+    drive.assert_line(
+        refused, "`certs.restore --from FILE`", "`adopt --import CERT,KEY`", "--allow locks-out"
+    )
+    assert drive.pids(lab3) == pids
+
+    drive.must(lab3, "rotate-certs", "--ca", "--confirm", lab3.name, "--allow", "locks-out")
+    drive.must(lab3, "certs.issue", "--name", "app", "--out", str(tmp_path / "app"))
+    answer = authorities.etcdctl(programs("3.6.18"), lab3, tmp_path / "app", "app", "get", "before")
+    assert answer.split() == ["before", "1"]
     drive.assert_converged(lab3)
 
 

@@ -10,6 +10,7 @@ all the nodes' certificates.
 
 from __future__ import annotations
 
+import re
 import shutil
 from base64 import b64encode
 from dataclasses import replace
@@ -35,7 +36,15 @@ from etcdctl_remote.remote.host import Command, Result
 from etcdctl_remote.remote.sudo_log import DETECT_RECORDING
 from etcdctl_remote.values.secret import Secret
 from tests import exit_codes
-from tests.simulation.deployment import FORCED, Deployment, DeploymentFactory, ca_state
+from tests.simulation.cluster import Crash
+from tests.simulation.deployment import (
+    FORCED,
+    Deployment,
+    DeploymentFactory,
+    ca_state,
+    days_ago,
+    parse_inventory,
+)
 from tests.unit.operations.certificates.application_trust import BOTH_WAYS, mutual_trust
 
 
@@ -147,6 +156,67 @@ def test_ca_replacement_refuses_to_lock_out_unknown_applications(
     assert ca_state(deployment) is None
     deployment.assert_converged()
     deployment.assert_never_disrupted()
+
+
+def lost_and_expired(make_deployment, pki=""):
+    """Return a cluster whose store was rebuilt from the hosts after its leaves had expired."""
+    deployment = make_deployment(born=days_ago(300), pki=f"leaf_days: 299, {pki}")
+    lose_and_rebuild_store(deployment)
+    return deployment
+
+
+@pytest.mark.parametrize("pki", ["", "peer_ca: same"])
+def test_expired_leaves_of_a_lost_ca_get_new_cas_only_as_a_danger(make_deployment, pki):
+    deployment = lost_and_expired(make_deployment, pki)
+    before = deployment.stored_certificates.state_when_read
+    allowed = {"confirm": "demo", "allow": "locks-out"}
+
+    with pytest.raises(Refused, match=r"ca\.key is missing"):
+        deployment.rotate(**allowed)
+    with pytest.raises(Refused, match="--pause-before-drop is not possible"):
+        deployment.replace_ca(pause="before-drop", **allowed)
+    with pytest.raises(Refused, match="node certificates have expired") as caught:
+        deployment.replace_ca(confirm="demo")
+    assert re.search("`certs.restore --from FILE`.*`adopt --import.*--allow locks-out", caught.value.hint)
+    assert (deployment.stored_certificates.state_when_read, deployment.world.done) == (before, [])
+
+    deployment.replace_ca(**allowed)
+    assert ca_state(deployment) is None
+    assert deployment.rotate(FORCED)
+    deployment.assert_converged()
+
+
+def test_lost_ca_is_not_replaced_at_once_if_the_inventory_has_an_external_one(make_deployment, tmp_path):
+    deployment = lost_and_expired(make_deployment)
+    root = tmp_path / "root.crt"
+    root.write_bytes(Authority.create("external", "ecdsa-p256", 30, datetime.now(UTC)).certificate)
+    external = f"peer_ca: same, external: {{trust: {root}}}"
+    deployment.cluster = parse_inventory(deployment.cluster.source.parent, pki=external)
+    with pytest.raises(Refused):
+        deployment.replace_ca(confirm="demo", allow="locks-out")
+    assert (deployment.shown, deployment.world.done) == ([], [])
+
+
+@pytest.mark.parametrize("steps_done", [0, 2, 4])
+def test_killed_replacement_of_a_lost_ca_continues_with_the_same_new_cas(make_deployment, steps_done):
+    deployment = lost_and_expired(make_deployment)
+    deployment.world.steps_until_kill = steps_done
+    with pytest.raises(Crash):
+        deployment.replace_ca(confirm="demo", allow="locks-out")
+    new_cas = deployment.stored_certificates.authorities
+    deployment.world.steps_until_kill = None
+    deployment.replace_ca(confirm="demo")
+    assert (deployment.stored_certificates.authorities, ca_state(deployment)) == (new_cas, None)
+    deployment.assert_converged()
+
+
+def test_paused_replacement_of_a_lost_ca_keeps_its_new_cas_when_the_leaves_expire(make_deployment):
+    deployment = lost_and_expired(make_deployment)
+    paused = rotation.trust_both(deployment.stored_certificates, deployment.cluster, days_ago(2))
+    deployment.store.save(paused)
+    deployment.replace_ca(confirm="demo", allow="locks-out")
+    assert deployment.stored_certificates.authorities == paused.rotation.other
+    deployment.assert_converged()
 
 
 def files_on_nodes(deployment: Deployment) -> dict[str, dict[str, bytes]]:
