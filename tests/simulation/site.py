@@ -17,6 +17,7 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.plan.steps.auth import ChangeAuth
 from etcdctl_remote.plan.steps.clients import Reload, WriteClientFiles
+from etcdctl_remote.plan.steps.sharing import ShareStore
 from etcdctl_remote.plan.steps.timer import TakeBackup
 from etcdctl_remote.remote.host import Command
 from tests.simulation.accounts import accounts_in
@@ -92,6 +93,8 @@ class SiteWorld(ClusterWorld):
                 self.clients[step.host].links["loaded"] = step.files
             case ChangeAuth():
                 SEND_AUTH_REQUESTS(step, None, None)  # it needs no host and no progress
+            case ShareStore():
+                step.share()
             case TakeBackup():
                 self.manifests[step.host] = _manifest(self.machines[step.host])
             case _:

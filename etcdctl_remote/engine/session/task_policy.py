@@ -93,7 +93,7 @@ class TaskPolicy:
     repairs_data: bool = False
     """Whether the task repairs one of several members with different data, so that the others may still differ after it."""
     sets_recipients: bool = False
-    """Whether the task may revert another folder's change of `pki.shared.recipients`."""
+    """Whether the task adds keys to `pki.shared.recipients`, and may revert another folder's change of them."""
     needs_users: bool = True
     """Whether the etcd users that the nodes' certificates log in as must exist before the task plans."""
     during_restore: bool = False

@@ -27,6 +27,7 @@ from ..recovery.ending import ClosingPart, ClusterIdPart, VerificationPart
 from ..recovery.newer_data_part import NewerDataPart
 from ..team import inventory_check
 from ..team.outdated_folder import advise_catching_up
+from ..team.recipients_part import RecipientsPart
 from ..team.warnings_part import WarningsPart
 from .takeover import with_rebuild_parts
 
@@ -55,6 +56,8 @@ def run_with_parts(session: Session, consent: Consent, policy: TaskPolicy, opera
             yield SchedulePart(session)
         if managed:
             yield WarningsPart(session, policy, reverts)
+        if managed and policy.sets_recipients:
+            yield RecipientsPart(session)
         if not managed and (is_rebuild or cluster.cluster_id is None):
             yield ClusterIdPart()
         yield PatroniPart(session, revives=is_rebuild or policy.task == "start")

@@ -48,6 +48,8 @@ class Recorder:
         self._author = Author(journal.run, operator(), policy.task, f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}")
         self._blank_record = Record(session.cluster.name, self._author)
         self._record = _starting_record(session, self._blank_record)
+        hosts_have_record = any(host.record for host in session.records.hosts.values())
+        self._is_first_record = not (hosts_have_record or self._record.recipients)
         self._written: dict[str, Record] = {}
         self._failed_hosts: set[str] = set()
         self._shares = session.cluster.pki.shared is not None and policy.installs  # `installs`: certificates
@@ -170,11 +172,18 @@ class Recorder:
             applies = inventory_check.applies(self._policy, key)
             if key in self._unseen_keys and not (applies and self._started):
                 continue
-            if not (applies or key.startswith(RECIPIENT)):
+            if not (applies or self._follows_recipient(key)):
                 continue
             if key not in entries or entries[key].value != value:
                 entries[key] = Entry(value, self._author)
         return entries
+
+    def _follows_recipient(self, key: str) -> bool:
+        """Whether any task records this key: a removed recipient, or one in the first record of a cluster.
+
+        Other recipients wait for `deploy`, whose plan names them.
+        """
+        return key.startswith(RECIPIENT) and (key not in self._summary or self._is_first_record)
 
     def _record_store_state(self, generation: Generation) -> StoreState:
         """Return the store's state for the record. A changed store gets the next number, which enters its history."""

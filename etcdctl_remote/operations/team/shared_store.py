@@ -5,6 +5,7 @@ Dangers, and what is done about them:
 - Whoever can write there can encrypt a forged store for our recipients. Only a file whose checksum a majority of the
   hosts has recorded is opened.
 - An old inventory still lists a colleague who has left. The hosts' record says so, and that key gets nothing.
+- One more line in the inventory gives a key every secret. Only `deploy` adds it, after a yes: see `recipients_part`.
 - Two folders may both have changed. Issued certificates are carried over. A store that has anything else which the newer
   one lacks is replaced only on request, and every store that is replaced is moved aside.
 
@@ -57,7 +58,7 @@ def publish(session: Session, record: Record, number: int, *, again: bool = Fals
         return recorded  # this folder has not taken that file, which may have more than this store
     recipients = _recipients(session, record)
     if not recipients:
-        raise Failed("another folder has removed all recipients that this inventory lists")
+        raise Failed("the recipients that this inventory lists were never deployed, or were removed since")
     store.ensure_backup_signer()  # create the key for backups before sharing, or each folder would create its own
     if recorded and not again and is_shared(session, record) and recorded.name in location.sizes():
         return recorded
@@ -92,7 +93,7 @@ def not_shared(reason: str) -> Plan:
 
 
 def _recipients(session: Session, record: Record) -> dict[str, str]:
-    """Return the inventory's recipients that no other folder has removed, by their keys in the record."""
+    """Return the inventory's recipients that were deployed and not removed since, by their keys in the record."""
     spec = session.cluster.pki.shared
     listed = {recipient_key(recipient): recipient for recipient in spec.recipients} if spec else {}
     return {key: recipient for key, recipient in listed.items() if key in record.recipients}

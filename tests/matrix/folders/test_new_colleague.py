@@ -12,6 +12,7 @@ import subprocess
 
 import pytest
 
+from tests import exit_codes
 from tests.cluster import drive, folders, saved_cluster
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -24,10 +25,18 @@ def test_a_colleague_needs_only_the_inventory_and_a_key_and_both_catch_up(lab3, 
     second = folders.copy(lab3, tmp_path / "b", "certs", "*.jsonl")
     # Each operator gets an age key, in the file `identity` of the folder.
     recipients = [folders.new_identity(folder.state) for folder in (first, second)]
-    shared = {"at": "../shared", "recipients": recipients, "identity": "identity"}
+    shared = {"at": "../shared", "recipients": recipients[:1], "identity": "identity"}
     drive.edit(first, pki=json.dumps({"shared": shared}))
-    drive.must(first, "certs.issue", "--name", "app", "--out", str(tmp_path / "app"))
+    drive.deploy(first)
+
+    # The colleague's key opens nothing that was written before a yes to the plan that names it.
+    drive.edit(first, pki=json.dumps({"shared": {**shared, "recipients": recipients}}))
     shutil.copy(first.inventory, second.inventory)
+    drive.must(first, "certs.issue", "--name", "app", "--out", str(tmp_path / "app"))
+    assert recipients[1] in drive.run(first, "plan").out
+    assert drive.run(first, "deploy").code == exit_codes.USAGE  # not confirmed
+    assert "cannot decrypt" in drive.run(second, "certs.restore", "--from-shared").err
+    drive.deploy(first)
 
     # The colleague fetches the store, and renews the certificates. The first operator's cron job follows silently.
     drive.assert_line(drive.must(second, "rotate-certs", "--force", "-y"), "took the newer certificate store")
@@ -45,4 +54,4 @@ def test_a_colleague_needs_only_the_inventory_and_a_key_and_both_catch_up(lab3, 
     script = "git init -q . && git add -A && git ls-files"
     staged = subprocess.check_output(["sh", "-c", script], cwd=tmp_path, text=True).split()
     assert [name for name in staged if name.endswith(".key")] == []
-    assert len([name for name in staged if name.startswith("shared/")]) == 2
+    assert len([name for name in staged if name.startswith("shared/")]) == 4

@@ -75,6 +75,7 @@ HARMLESS = {
     "EditSnapshot": "starts a temporary etcd, in its own directory and on sockets there",
     "SnapshotFromData": "starts a copy, in its own directory and on sockets there",
     "ChangeAuth": "changes users and roles, which no member needs",
+    "ShareStore": "is about the certificate store",
     "Reload": "is about a client",
     "WriteClientFiles": "is about a client",
     "WriteFolder": "is about a client",
