@@ -44,18 +44,20 @@ def restart_notes(session: Session) -> Iterator[str]:
 
 def rebuild_notes(session: Session, *, in_backup: bool | None = None) -> Iterator[str]:
     """Warn before a restore, a recovery or an undo. `in_backup` says whether the backup has auth on, if known."""
-    on_now = auth_seen_enabled(session)
     desired_auth = session.cluster.auth  # None if the inventory does not say
     if desired_auth is not None:
         users = "The inventory's clients keep today's passwords. Users that you made by hand come from the restored data"
         yield f"afterwards etcd's auth is on. {users}" if desired_auth else "afterwards etcd's auth is off"
     elif in_backup:
         yield "etcd auth is enabled in the backup: users and passwords go back to the time of the backup"
-    elif on_now and in_backup is False:
-        yield (
-            "etcd's auth is on now, but off in the backup, so every client will have access to all keys. To keep it "
-            "on, set `auth: true` in the inventory first"
-        )
+
+
+def auth_ends(session: Session, *, in_backup: bool | None) -> Iterator[Danger]:
+    """Yield a danger if new data turns auth off, and the inventory neither asks for that nor turns it on again."""
+    if session.cluster.auth is None and in_backup is False and auth_seen_enabled(session):
+        opened = "etcd's auth is on now, but off in the backup, so every client will have access to all keys"
+        fix = ". To keep it on, set `auth: true` in the inventory first" if session.cluster.managed else ""
+        yield Danger(Circumstance.LETS_IN, opened + fix)
 
 
 def stale_tokens(session: Session, state: ClusterState, *, in_backup: bool | None) -> Plan:

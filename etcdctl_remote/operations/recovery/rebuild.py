@@ -19,6 +19,7 @@ from ...backups.manifest import Content
 from ...desired.host.identity import Identity, cluster_id, member_id
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
+from ...engine import tokens
 from ...engine.installation.interface import Installation, MemberSettings
 from ...engine.rollout import pending_change
 from ...engine.rollout.checks.left_behind import v2_dangers
@@ -289,6 +290,7 @@ def with_warnings(job: Rebuild, plan: Plan) -> Plan:
         plan = plan.with_notes(job.pause.notes())
         auth = None if job.pause.old.revision is None else job.pause.old.cluster.auth  # None: unreadable data
     plan = plan.then(job.installation.rebuild_warnings(job.state, auth=auth))
+    plan = plan.with_dangers(tokens.auth_ends(job.installation.session, in_backup=auth))
     return plan.as_outline().with_dangers(v2_dangers(job.cluster, job.state.hosts.values(), plan))
 
 

@@ -81,7 +81,7 @@ def test_undo_rebuilds_data_that_has_auth_on_and_no_user_of_ours(lab3: Lab) -> N
     drive.put(first, "after", "the backup")
     for words in ("user add root --new-user-password=secret", "user grant-role root root", "auth enable"):
         execute(first, f"etcdctl.sh {words}")
-    drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
+    drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name, "--allow", "lets-in")
     assert drive.get(third, "after") == ""
 
     done = drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)

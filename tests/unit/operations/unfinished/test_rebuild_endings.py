@@ -19,6 +19,7 @@ from etcdctl_remote.desired.host.identity import cluster_id, member_id
 from etcdctl_remote.operations.clients.deliver import GRANT, UNREAD_USERS
 from tests import exit_codes
 from tests.simulation.absences import assert_ends_well_without
+from tests.simulation.accounts import accounts_in
 from tests.simulation.addresses import AddressWorld
 from tests.simulation.endings import (
     UNDO,
@@ -258,3 +259,19 @@ def test_an_outdated_folder_is_told_to_catch_up_before_it_ends_a_restore(termina
     assert started.code == exit_codes.FAILED
     for message in (status["advice"][0], started.err):
         assert message.index("`certs.restore --from-hosts") < message.index("`start")
+
+
+def test_script_does_not_turn_auth_off_with_an_older_backup(terminal):
+    restore = "restore --from before-auth --confirm demo"
+    terminal.edit("auth: true\n", "")
+
+    refused = terminal.run_as_script(restore)
+
+    assert refused.code == exit_codes.REFUSED
+    assert "--allow lets-in" in refused.err
+    assert accounts_in(terminal.world.acknowledged).enabled
+
+    # With the advised setting, the restore ends with auth on.
+    terminal.edit("clients:\n", "auth: true\nclients:\n")
+    assert terminal.run_as_script(restore).code == 0, terminal.transcript[-1]
+    assert accounts_in(terminal.world.acknowledged).enabled
