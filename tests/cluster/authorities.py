@@ -107,12 +107,23 @@ def verify(node: LabNode, port: int, root: Path, folder: Path) -> None:
 
 def etcdctl(programs: Path, lab: Lab, files: Path, name: str, *words: str) -> str:
     """Use an application's files with a release's etcdctl on this machine, against all members."""
+    done = _run_etcdctl(programs, lab, files, name, *words)
+    assert done.returncode == 0, (shlex.join(done.args), done)
+    return done.stdout
+
+
+def can_write(programs: Path, lab: Lab, files: Path, name: str) -> bool:
+    """Whether an application can write a key with its files."""
+    return _run_etcdctl(programs, lab, files, name, "put", name, "written").returncode == 0
+
+
+def _run_etcdctl(
+    programs: Path, lab: Lab, files: Path, name: str, *words: str
+) -> subprocess.CompletedProcess[str]:
     urls = ",".join(f"https://{node.address}:2379" for node in lab.nodes)
     tls_flags = (f"--cacert={files}/ca.crt", f"--cert={files}/{name}.crt", f"--key={files}/{name}.key")
     argv = [str(programs / "etcdctl"), f"--endpoints={urls}", *tls_flags, *words]
-    done = subprocess.run(argv, capture_output=True, text=True, timeout=PATIENCE, check=False)
-    assert done.returncode == 0, (shlex.join(argv), done)
-    return done.stdout
+    return subprocess.run(argv, capture_output=True, text=True, timeout=PATIENCE, check=False)
 
 
 @contextmanager

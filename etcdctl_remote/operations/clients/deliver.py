@@ -25,6 +25,7 @@ from ...plan.steps.auth import ChangeAuth
 from ...plan.steps.clients import Reload, WriteClientFiles, WriteFolder
 from ...remote.host import Host
 from ...remote.this_computer import ThisComputer
+from ..auth import lockouts
 from ..auth.admin import Admin
 from ..auth.changes import DISABLE, ENABLE, Change
 from ..patroni import patroni
@@ -112,6 +113,7 @@ def forecast(session: Session, desired: DesiredClients, observed: ClientState) -
         plan = plan.with_notes(["etcd's auth stays off until every client with a password has its files"])
     elif observed.admin:
         plan = plan.then(notes.auth_lockouts(session, desired, observed, files))
+        plan = plan.with_dangers(lockouts.without_user(session, observed.accounts, desired.accounts))
     return plan.then(patroni.warnings(session, desired.cluster.version, auth=True))
 
 
