@@ -140,6 +140,16 @@ def test_deploy_revokes_every_certificate_of_a_deleted_client_as_a_danger(termin
     terminal.must("plan")
 
 
+def test_deploy_says_why_it_cannot_revoke_a_deleted_client(terminal):
+    terminal.edit(BILLING, "")
+    terminal.edit("nodes:", "tls: {clients: both}\nnodes:")
+    planned = terminal.run("plan")
+    assert (
+        "cannot shut out a deleted client, because the members also serve http" in planned.out + planned.err
+    )
+    assert "revoked for good" not in planned.out + planned.err
+
+
 def test_an_encrypted_ca_signs_the_list_for_a_deleted_client(terminal):
     identity = pyrage.x25519.Identity.generate()
     (terminal.folder / "identity").write_text(str(identity))
