@@ -34,13 +34,13 @@ def test_auth_waits_for_undeclared_clients_and_can_be_turned_off_again(lab3):
     drive.must(lab3, "backup")
     drive.must(lab3, "backup.schedule", "-y")
 
-    # With an undeclared client connected, auth needs `--confirm`. The user `theirs` is not ours, and must stay to the end.
+    # With an undeclared client connected, auth needs `--allow`. The user `theirs` is not ours, and must stay to the end.
     execute(n1, "etcdctl.sh user add theirs:secret")
     execute(n2, "systemd-run -q -u etcd-watcher /usr/local/bin/etcdctl.sh watch x")
     clients.declare(lab3, auth=True, **DECLARED)
     until(lambda: f"{n2.address} is connected" in drive.run(lab3, "plan").out)
-    assert drive.run(lab3, "deploy", "-y").code == exit_codes.USAGE  # not confirmed
-    done = drive.must(lab3, "deploy", "--confirm", lab3.name)
+    assert_refused(lab3, "locks-out", "deploy", "--confirm", lab3.name)
+    done = drive.must(lab3, "deploy", "--confirm", lab3.name, "--allow", "locks-out")
     assert "did not create stay as they are: theirs" in done.err
     auth_is_on, auth_revision = clients.auth_state(n1)
     assert auth_is_on
