@@ -106,6 +106,8 @@ class HostState:
     """The keys cleared by drop-ins, among those that mark a member, guard its data, or configure its first start."""
     data: Data = Data.ABSENT
     wal: Data = Data.ABSENT
+    moved_aside: tuple[str, ...] = ()
+    """The folders with old data in or beside those two directories. Only looked for if the data is missing."""
     foreign: tuple[Foreign, ...] = ()
     """Members of other installations. Not looked for where our etcd is installed."""
     disk: Disk | None = None

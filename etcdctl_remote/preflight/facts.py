@@ -113,6 +113,7 @@ class Facts:
     """The cluster named in the marker, a file that says that a member has run here. Empty: unreadable. None: no marker."""
     data: Data = Data.ABSENT
     wal: Data = Data.ABSENT
+    moved_aside: tuple[str, ...] = ()  # as in `HostState`
     wal_cluster_id: int | None = None
     """Only read if no marker has the cluster id."""
     misowned: tuple[str, ...] = ()
@@ -233,6 +234,7 @@ def _basic_facts(cluster: ClusterSpec, node: str, raw: Sections) -> Facts:
         marker=marker,
         data=state.data,
         wal=state.wal,
+        moved_aside=state.moved_aside,
         wal_cluster_id=state.ids_in_log[0] if state.ids_in_log else None,
     )
 

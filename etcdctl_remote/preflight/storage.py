@@ -11,7 +11,8 @@ from collections.abc import Iterator
 from ..desired.host import sandbox
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
-from ..observed.diagnosis.data_loss import FOREIGN_FILES_ADVICE, HOLDS, describe_shared_directory
+from ..observed.data.directory import describe_contents
+from ..observed.diagnosis.data_loss import FOREIGN_FILES_ADVICE, describe_shared_directory
 from ..observed.diagnosis.remedies import command_for_lost_member
 from ..observed.diagnosis.start_obstacles import chown_command
 from ..observed.host.findings import Finding, Grade
@@ -46,11 +47,14 @@ def data(host: CheckedHost) -> Iterator[Finding]:
 def _grade_directory(host: CheckedHost, path: str, content: Data) -> tuple[Grade, str]:
     facts = host.facts
     paths = host.cluster.paths
+    holds = f"{path} holds the data of this member"
+    if content is not Data.MEMBER:
+        holds = describe_contents(path, content, facts.moved_aside)
     # `OTHER`: files, but none of etcd's. They are a problem if they belong to another user than etcd's.
     if content is Data.OTHER and (path in facts.misowned or not facts.user_exists):
         return Grade.FAIL, describe_shared_directory(host.cluster, path)
     if content is Data.NO_LOG and not host.deployed:  # etcd's files, but no record in a log
-        return Grade.FAIL, f"{path} {HOLDS[content]}, {FOREIGN_FILES_ADVICE}"
+        return Grade.FAIL, f"{holds}, {FOREIGN_FILES_ADVICE}"
     if content == "member" and not (host.deployed or host.has_our_log):  # another cluster's data
         if facts.marker:
             return Grade.FAIL, f"{path} holds the data of the cluster {facts.marker}: {LEAVE_UNTOUCHED}"
@@ -60,7 +64,7 @@ def _grade_directory(host: CheckedHost, path: str, content: Data) -> tuple[Grade
         )
     if facts.marker is not None and content != "member" and path == paths.data:
         fix = f"mount its disk, or run {command_for_lost_member(facts.node, len(host.cluster.nodes))}"
-        text = f"{path} {HOLDS[content]}, but this host had a member: {fix}. Never start the member without its data"
+        text = f"{holds}, but this host had a member: {fix}. Never start the member without its data"
         return Grade.FAIL, text
     if facts.misowned and facts.user_exists and content == "member":
         user = host.cluster.user
@@ -69,7 +73,7 @@ def _grade_directory(host: CheckedHost, path: str, content: Data) -> tuple[Grade
         text = f"{facts.misowned[0]} is not owned by {user}: {fix}"
         # A running member works with these files, so a deploy may continue. Its next start may fail.
         return Grade.WARN if facts.runs_our_etcd else Grade.FAIL, text
-    return Grade.PASS, f"{path} {HOLDS.get(content, 'holds the data of this member')}"
+    return Grade.PASS, holds
 
 
 def _other_data_dir(host: CheckedHost, override: DataDirOverride) -> Finding:

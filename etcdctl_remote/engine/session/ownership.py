@@ -13,8 +13,9 @@ from dataclasses import replace
 from ...desired.host.identity import Identity, member_id
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
+from ...observed.data.directory import describe_contents
 from ...observed.data.location import directory
-from ...observed.diagnosis.data_loss import FOREIGN_FILES_ADVICE, HOLDS, data_paths, describe_shared_directory
+from ...observed.diagnosis.data_loss import FOREIGN_FILES_ADVICE, data_paths, describe_shared_directory
 from ...observed.host.file_state import Marker
 from ...observed.host.foreign import LEAVE_UNTOUCHED
 from ...observed.member.matching import advise_name
@@ -124,7 +125,7 @@ def foreign_data_reason(cluster: ClusterSpec, host: HostState, token: str) -> st
             if folder is None or folder.owner != cluster.user:
                 reason = describe_shared_directory(cluster, path)
         elif data is Data.NO_LOG and not ours:
-            reason = f"{path} {HOLDS[data]}, {FOREIGN_FILES_ADVICE}"
+            reason = f"{describe_contents(path, data, host.moved_aside)}, {FOREIGN_FILES_ADVICE}"
         elif data is Data.MEMBER and not ours:
             reason = (
                 f"{path} contains the data of an etcd that is not part of this cluster: {LEAVE_UNTOUCHED}, "

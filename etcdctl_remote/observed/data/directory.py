@@ -14,6 +14,15 @@ from ...etcd_files import wal
 from ...values import untrusted
 from ..state import Data
 
+_HOLDS = {
+    Data.ABSENT: "does not exist",
+    Data.EMPTY: "is empty",
+    Data.NO_LOG: "holds etcd files but no write-ahead log with records",
+    Data.OTHER: "holds files but no etcd write-ahead log",
+    Data.UNKNOWN: "cannot be read",
+}
+_MAX_SHOWN = 3  # folders
+
 
 def read_contents(lines: Sequence[str]) -> tuple[Data, Data]:
     """Return what the data directory and the log directory hold. If there is no log directory, the second is `ABSENT`.
@@ -38,6 +47,25 @@ def read_contents(lines: Sequence[str]) -> tuple[Data, Data]:
     elif facts.get("db", "0") != "0":  # a database without a log
         data = Data.NO_LOG
     return data, (log_dir if has_log_dir else Data.ABSENT)
+
+
+def read_moved_aside(lines: Sequence[str]) -> tuple[str, ...]:
+    """Read the lines `aside FOLDER`: the old data in or beside a directory that no member uses."""
+    matches = (re.fullmatch(r"aside (/[!-_a-~]{1,500})", line) for line in lines)  # no blank or backtick
+    return tuple(match[1] for match in matches if match)
+
+
+def describe_contents(path: str, contents: Data, moved_aside: Sequence[str]) -> str:
+    """Describe a directory that holds no member, with those of its host's `moved_aside` folders that came from it.
+
+    Beside such data a directory is never called empty: an operator would wipe it.
+    """
+    folders = [folder for folder in moved_aside if folder.startswith((f"{path}/", f"{path}."))]
+    if not folders:
+        return f"{path} {_HOLDS[contents]}"
+    holds = "holds no data in use" if contents is Data.EMPTY else _HOLDS[contents]
+    more = f" and {len(folders) - _MAX_SHOWN} more" if len(folders) > _MAX_SHOWN else ""
+    return f"{path} {holds} (keep the moved-aside data in {', '.join(folders[-_MAX_SHOWN:])}{more})"
 
 
 def log_ids(lines: Sequence[str]) -> tuple[int, int] | None:

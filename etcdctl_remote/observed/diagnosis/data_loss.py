@@ -13,6 +13,7 @@ from ...desired.inventory.abilities import allows, has_store, is_managed
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...local.installed import page
+from ..data.directory import describe_contents
 from ..health import StatusRow
 from ..host.disk import hidden_data
 from ..state import EMPTY_DATABASE, ClusterState, Data, HostState, quorum
@@ -34,15 +35,6 @@ _UNLESS_NEW = (
     "no member has a write-ahead log. If this cluster has ever served, start nothing: "
     "keep its files, and mount its disks, salvage its databases, or restore a backup"
 )
-
-HOLDS = {
-    Data.ABSENT: "does not exist",
-    Data.EMPTY: "is empty",
-    Data.NO_LOG: "holds etcd files but no write-ahead log with records",
-    Data.OTHER: "holds files but no etcd write-ahead log",
-    Data.UNKNOWN: "cannot be read",
-}
-"""How to describe a directory that holds no member."""
 
 FOREIGN_FILES_ADVICE = (
     "and no etcd installed by etcdctl-remote wrote these files. If their log is on another disk, mount it. Otherwise "
@@ -75,9 +67,11 @@ def describe_missing(cluster: ClusterSpec, host: HostState) -> str:
 
     A directory that cannot be read proves nothing.
     """
-    paths = data_paths(cluster, host)
-    unproven = (Data.MEMBER, Data.UNKNOWN)
-    return " and ".join(f"{path} {HOLDS[contents]}" for path, contents in paths if contents not in unproven)
+    return " and ".join(
+        describe_contents(path, contents, host.moved_aside)
+        for path, contents in data_paths(cluster, host)
+        if contents not in (Data.MEMBER, Data.UNKNOWN)
+    )
 
 
 def runs_without_data(cluster: ClusterSpec, host: HostState) -> bool:

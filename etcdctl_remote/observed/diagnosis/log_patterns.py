@@ -179,7 +179,7 @@ KNOWN_CAUSES: tuple[Cause, ...] = (
     # -- identity and data ------------------------------------------------------------------------
     _cause(
         r"member (?P<id>[0-9a-f]+) has already been bootstrapped",
-        "the cluster already knows this member, but its data directory is empty: it was wiped or is not mounted",
+        "the cluster already knows this member, but it started without its data: that was wiped, moved or is not mounted",
         "if its disk is just not mounted, mount it and run `start`; otherwise run {new_data}",
     ),
     _cause(

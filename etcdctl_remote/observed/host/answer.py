@@ -18,7 +18,7 @@ from ...desired.inventory import value_checks
 from ...desired.layout import Layout
 from ...scripts import sections
 from ...values import untrusted
-from ..data.directory import log_ids, read_contents, read_log_id
+from ..data.directory import log_ids, read_contents, read_log_id, read_moved_aside
 from ..data.location import DataLocation, find_real_data, former_directories, places
 from ..diagnosis.next_start import read_next_start
 from ..member import etcdctl
@@ -110,6 +110,7 @@ def basics(node: str, answer: Mapping[str, list[str]]) -> HostState:
         },
         data=data,
         wal=wal,
+        moved_aside=read_moved_aside(answer.get("data", [])),
         ids_in_log=log_ids(answer.get("data", [])),
         log_id=read_log_id(answer.get("data", [])),
         marker=_marker("\n".join(answer.get("marker", []))),

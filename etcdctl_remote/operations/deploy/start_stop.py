@@ -266,7 +266,7 @@ def _why_unsafe(cluster: ClusterSpec, state: ClusterState, host: HostState, toke
     if missing := data_loss.describe_missing(cluster, host):
         return _advise_without_data(cluster, state, host, missing)
     if host.data is not Data.MEMBER:
-        return f"its data directory {data_loss.HOLDS[host.data]}: check the directory, then run `start` again"
+        return "its data directory cannot be read: check the directory, then run `start` again"
     if damaged_database(host) and not host.health.serves_reads:
         return str(find_cause(cluster, state, host.node))
     if host.missing_files and not host.unit.running:

@@ -156,6 +156,8 @@ def log_notes(state: ClusterState, logs: Mapping[str, Survivor], chosen: str = "
 def _describe_data(host: HostState, log: Survivor | None) -> str:
     if log:
         return f"{log}, but its data is damaged" if data_loss.describe_damage(host) else str(log)
+    if host.moved_aside:
+        return f"no data in use (moved aside: {', '.join(host.moved_aside)})"
     return "its log could not be read" if host.data is Data.MEMBER else f"no data ({host.data})"
 
 

@@ -4,8 +4,9 @@
 # Arguments: $1 the data directory, $2 that of the log or nothing.
 # Writes: nothing.
 #
-# A folder lies beside the data directory, in it, or in one that was moved aside later. It has `member` in it, or is that
-# directory under another name. No file is opened.
+# A folder has `member` in it, or is that directory under another name. No file is opened.
+
+. lib/moved_aside.sh
 
 # $1 the directory of the log, $2 what the names of a moved folder and of its log end with.
 print_log_folder() {
@@ -18,14 +19,15 @@ print_log_folder() {
   done
 }
 
-for place in "$1".2*[0-9] "$1"/moved-aside.* "$1".2*[0-9]/moved-aside.*; do
-  case ${place#"$1"} in
-    *[!A-Za-z0-9./_-]*) continue ;;
-  esac
-  member=$place/member
-  [ -d "$member" ] || member=$place
-  [ -d "$member/snap" ] || [ -d "$member/wal" ] || continue
-  printf '%s\t%s\t' "$place" "$(stat -c %Y -- "$member/snap/db" 2>/dev/null)"
-  [ -z "$2" ] || [ -d "$member/wal" ] || print_log_folder "$2" "${place##*.}"
+# $1 a folder
+print_folder() {
+  member=$1/member
+  [ -d "$member" ] || member=$1
+  [ -d "$member/snap" ] || [ -d "$member/wal" ] || return 0
+  printf '%s\t%s\t' "$1" "$(stat -c %Y -- "$member/snap/db" 2>/dev/null)"
+  [ -z "$wal" ] || [ -d "$member/wal" ] || print_log_folder "$wal" "${1##*.}"
   echo
-done
+}
+
+wal=$2
+each_moved_aside "$1" print_folder

@@ -7,13 +7,23 @@
 
 . lib/etcd_files.sh
 . lib/log_id.sh
+. lib/moved_aside.sh
 
 # $1 a file, $2 the offset, $3 the number of bytes. For `$(…)` only: it ends its shell.
 read_bytes() {
   exec dd if="$1" skip="$2" count="$3" bs=32768 iflag=nofollow,nonblock,skip_bytes,count_bytes status=none
 }
 
+# $1 a folder that was moved aside
+print_if_data() {
+  if [ -d "$1/member" ] || [ -d "$1/snap" ] || [ -d "$1/wal" ]; then
+    printf 'aside %s\n' "$1"
+  fi
+}
+
+# $1 a directory, $2 what it is for: `member` or `wal`
 holds() {
+  [ -e "$1/$2" ] || each_moved_aside "$1" print_if_data
   [ ! -L "$1" ] || set -- "$1/" "$2" # a link to nothing is absent
   seen=$(ls -A -- "$1" 2>&1) || {
     case $seen in

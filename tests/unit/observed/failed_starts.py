@@ -243,7 +243,7 @@ ETCD: list[tuple[str, Sequence[str], str, str]] = [
     (
         "already bootstrapped",
         [zap("fatal", "discovery failed", "member c95a0dd67c21910a has already been bootstrapped")],
-        "data directory is empty",
+        "started without its data",
         "mount it",
     ),
     (

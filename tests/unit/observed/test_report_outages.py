@@ -172,6 +172,10 @@ def test_stopped_members_without_a_quorum_get_advice_to_start() -> None:
         ({"data": Data.OTHER}, "/data holds files but no etcd write-ahead log"),
         ({"installed": replace(UNIT_CONFIG, wal="/wal"), "wal": Data.EMPTY}, "/wal is empty"),
         ({"installed": None, "marker": None, "data": Data.EMPTY}, "/var/lib/etcd is empty"),
+        (
+            {"data": Data.EMPTY, "moved_aside": ("/data/moved-aside.1",)},
+            "/data holds no data in use (keep the moved-aside data in /data/moved-aside.1)",
+        ),
     ],
 )
 def test_member_without_data_gets_advice_to_replace_the_node(changes: dict[str, object], what: str) -> None:

@@ -53,5 +53,6 @@ def _describe_change(
         got_foreign_files = new is Data.OTHER and old in (Data.ABSENT, Data.EMPTY) and not wal_in_data_dir
         harmless = was_unused and fits_first_start and not got_foreign_files
         if old is not new and not harmless:
-            return f'{name}: the state of its data directory changed from "{old}" to "{new}"'
+            now = "moved aside" if new is Data.EMPTY and after.moved_aside else new
+            return f'{name}: the state of its data directory changed from "{old}" to "{now}"'
     return None

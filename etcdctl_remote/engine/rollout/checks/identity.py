@@ -11,6 +11,7 @@ from collections.abc import Collection, Mapping
 from ....desired.inventory.model import ClusterSpec
 from ....desired.inventory.other_installation import advise_attaching, new_inventory_path
 from ....errors import Refused, mark_unchanged
+from ....observed.data.directory import describe_contents
 from ....observed.diagnosis import data_loss
 from ....observed.diagnosis.other_clusters import advise_other_clusters, describe_other_data
 from ....observed.diagnosis.remedies import command_for_lost_data
@@ -189,7 +190,7 @@ def wiped_members(desired: DesiredState, state: ClusterState) -> dict[str, str]:
         elif lost and (fix := hidden_data(host)):  # such as on a disk that is not mounted
             reasons[name] = f"was a member, but {fix}"
         elif lost and member_id is not None:
-            contents = " and ".join(f"{path} {data_loss.HOLDS[data]}" for path, data in lost)
+            contents = " and ".join(describe_contents(path, data, host.moved_aside) for path, data in lost)
             fix = data_loss.advise_replacement(desired.cluster, state, name)
             if state.uncertain:  # some members may have a quorum that we cannot see
                 fix = f"replace it with {command_for_lost_data(host)}"

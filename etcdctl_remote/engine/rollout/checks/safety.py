@@ -7,9 +7,10 @@ from dataclasses import replace
 from functools import partial
 
 from ....errors import Refused, Unreachable, mark_unchanged
-from ....observed.diagnosis.data_loss import HOLDS, data_paths
+from ....observed.data.directory import describe_contents
+from ....observed.diagnosis.data_loss import data_paths
 from ....observed.diagnosis.other_clusters import describe_cloned_host
-from ....observed.state import ClusterState
+from ....observed.state import ClusterState, Data
 from ....values.codes import Coded, with_code_of
 from .. import lost_certificates
 from ..desired_state import DesiredState
@@ -161,7 +162,9 @@ def refuse_vanished(desired: DesiredState, state: ClusterState) -> None:
         f"cluster, first run `destroy` or move certs/{desired.cluster.name} aside",
         {
             name: "; ".join(
-                f"{path} {HOLDS.get(data, 'holds the data of an unknown cluster')}"
+                f"{path} holds the data of an unknown cluster"
+                if data is Data.MEMBER
+                else describe_contents(path, data, host.moved_aside)
                 for path, data in data_paths(desired.cluster, host)
             )
             for name, host in sorted(state.hosts.items())

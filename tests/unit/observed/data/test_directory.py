@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 
 from etcdctl_remote import scripts
-from etcdctl_remote.observed.data.directory import read_contents
+from etcdctl_remote.observed.data.directory import describe_contents, read_contents, read_moved_aside
 from etcdctl_remote.observed.state import Data
 from tests.shells import runs, sh
 from tests.unit.observed.bolt import CHECKSUM, ENTRY, METADATA, PAGE, SNAPSHOT, VOTE, database, log
@@ -189,6 +189,38 @@ def test_a_log_elsewhere_that_cannot_be_read_leaves_both_unknown(readable_folder
     (wal / "wal").chmod(0o000)
     assert classify(data, wal, **AS_ORDINARY_USER) == (Data.UNKNOWN, Data.UNKNOWN)
     (wal / "wal").chmod(0o755)
+
+
+@pytest.mark.parametrize(
+    ("folders", "expected"),
+    [
+        (
+            ["etcd/moved-aside.1/member"],
+            "holds no data in use (keep the moved-aside data in ROOT/etcd/moved-aside.1)",
+        ),
+        (
+            ["etcd/moved-aside.x/snap"],
+            "holds no data in use (keep the moved-aside data in ROOT/etcd/moved-aside.x)",
+        ),
+        (["etcd", "etcd.2027/member"], "holds no data in use (keep the moved-aside data in ROOT/etcd.2027)"),
+        (["etcd.2027/wal"], "does not exist (keep the moved-aside data in ROOT/etcd.2027)"),
+        (["etcd/moved-aside.1", "etcd2/moved-aside.1/member"], "is empty"),
+        (["etcd/moved-aside.1\nlog 1/member"], "is empty"),
+    ],
+)
+def test_moved_aside_data_is_named_and_its_directory_is_not_called_empty(tmp_path, folders, expected) -> None:
+    data = create_files(tmp_path, dict.fromkeys(folders)) / "etcd"
+    lines = subprocess.check_output(sh(scripts.load("data/holds"), data, ""), text=True).splitlines()
+    contents, _ = read_contents(lines)
+    description = describe_contents(str(data), contents, read_moved_aside(lines))
+    assert description == f"{data} {expected}".replace("ROOT", str(tmp_path))
+
+
+def test_only_a_few_folders_of_the_directory_itself_are_named() -> None:
+    lines = ["aside /d.`x`", "aside /log.2027", *(f"aside /d.{year}" for year in range(2021, 2026))]
+    assert describe_contents("/d", Data.ABSENT, read_moved_aside(lines)) == (
+        "/d does not exist (keep the moved-aside data in /d.2023, /d.2024, /d.2025 and 2 more)"
+    )
 
 
 def test_an_answer_that_is_cut_off_proves_nothing() -> None:

@@ -20,7 +20,7 @@ from etcdctl_remote.engine.rollout.checks.safety import refuse_unsafe
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.rollout.planner import plan
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.observed.diagnosis.data_loss import HOLDS
+from etcdctl_remote.observed.data.directory import describe_contents
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import Data
@@ -214,7 +214,7 @@ def test_former_member_without_usable_data_is_not_bootstrapped_again(tmp_path: P
     with pytest.raises(Refused) as caught:
         plan(desired, with_host_fields(state, "n2", data=data))
     assert caught.value.hosts.keys() == {"n2"}
-    assert HOLDS[data] in caught.value.hosts["n2"]  # the words that describe such a data directory
+    assert describe_contents("/var/lib/etcd", data, moved_aside=()) in caught.value.hosts["n2"]
 
 
 def test_refuses_data_of_another_etcd(tmp_path: Path) -> None:
