@@ -14,6 +14,7 @@ from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..errors import Failed
 from ..remote.host import Command, Host
 from ..values import untrusted
+from .data.location import find_stray
 from .diagnosis.overrides import find_overrides
 from .diagnosis.start_sources import read_sources
 from .host.answer import parse
@@ -59,6 +60,7 @@ def observe(cluster: ClusterSpec, question: Question, host: Host) -> HostState:
     observed = replace(
         parse(question.node.name, output), asked_at=(sent_at + time.time()) / 2, read_at=clock()
     )
+    observed = replace(observed, stray=find_stray(cluster.paths, observed))
     sources = read_sources(scripts.sections(output).get("sources", []))
     return replace(observed, overrides=find_overrides(cluster, observed, sources))
 

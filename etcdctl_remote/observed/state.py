@@ -20,7 +20,7 @@ from .diagnosis.next_start import NextStart, Obstacle
 from .health import Health
 from .host.file_state import Disk, Marker, Mount, PathState
 from .host.foreign import Foreign
-from .host.unit_state import ClearedKey, UnitConfig, UnitState, WrongDataDir
+from .host.unit_state import ClearedKey, Directories, UnitConfig, UnitState, WrongDataDir
 from .member.member_state import NO_LEADER, Endpoint, Member, Wire
 
 MAX_ANSWER_AGE = 2.0
@@ -102,6 +102,8 @@ class HostState:
     """Set if the unit or a drop-in points etcd away from its data. `installed` and `data` then describe the real data."""
     former_directories: tuple[str, ...] = ()
     """Directories with an older state of this member, from before it continued in another directory."""
+    stray: Directories | None = None
+    """Where the member has its present data, if the inventory names other directories."""
     cleared_keys: tuple[ClearedKey, ...] = ()
     """The keys cleared by drop-ins, among those that mark a member, guard its data, or configure its first start."""
     data: Data = Data.ABSENT

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from .canary import CanaryReport
-from .journal_entries import Baseline, NewerMember
+from .journal_entries import Baseline, NewerMember, StrayData
 from .step import StageKind
 
 
@@ -129,6 +129,7 @@ Event = (
     | BackedUp
     | Baseline
     | NewerMember
+    | StrayData
 )
 Listener = Callable[[Event], None]
 

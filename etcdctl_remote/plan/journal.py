@@ -29,7 +29,7 @@ from ..observed.state import clock
 from ..values.secret import redact_all
 from . import events
 from .events import Event
-from .journal_entries import Baseline, NewerMember
+from .journal_entries import Baseline, NewerMember, StrayData
 from .step import Plan
 
 PATIENCE = 5.0
@@ -122,6 +122,8 @@ class Journal:
             case NewerMember(host, cluster_id, member_id, log_id, revision, decision=decision):
                 ids = {"cluster_id": f"{cluster_id:x}", "member_id": f"{member_id:x}", "log_id": log_id}
                 self._write("newer-data", host=host, **ids, revision=revision, decision=decision.value)
+            case StrayData(host, cluster_id, data, wal):
+                self._write("stray-data", host=host, cluster_id=f"{cluster_id:x}", data=data, wal=wal)
 
     def end(self, status: int, message: str = "", code: str = "") -> None:
         """Record how the run ended, with the message and code of its error; a run without this line was killed."""

@@ -21,7 +21,7 @@ Tell = Callable[[str], None]
 
 _NAMES_BY_TYPE: dict[type | tuple[type, ...], str] = {
     str: "run at event task cluster who boot host step title text error message release cluster_id name sha256 manifest why "
-    "kind code member_id log_id decision",
+    "kind code member_id log_id decision data wal",
     int: "pid exit changes number total revision before after acknowledged lost fell_from",
     bool: "accepted",
     (int, float): "clock seconds longest_gap",
@@ -34,6 +34,7 @@ _REQUIRED_FIELDS = {
     "revision": ("at", "cluster_id", "revision"),
     "baseline": ("at", "cluster_id", "revision", "name", "accepted", "fell_from"),
     "newer-data": ("at", "host", "cluster_id", "member_id", "log_id", "revision", "decision"),
+    "stray-data": ("host", "cluster_id", "data", "wal"),
     "reached": ("at", "release"),
     "defragmented": ("host", "before", "after", "seconds"),
     "backup": ("manifest",),
@@ -90,6 +91,17 @@ class NewerMember:
     at: datetime
     """When this was recorded."""
     decision: DataDecision = DataDecision.OPEN
+
+
+@dataclass(frozen=True)
+class StrayData:
+    """A member was seen with its data in other directories than the inventory's."""
+
+    host: str
+    cluster_id: int
+    data: str
+    wal: str
+    """The directory of its log; empty if that is in `data`."""
 
 
 def journal_path(inventory: Path) -> Path:

@@ -26,6 +26,7 @@ from tests.simulation.member_files import LOG_NAME, MemberData
 from tests.simulation.snapshots import SnapshotWorld
 
 WRITES = ("first", "second", "k3", "k4", "k5", "k6", "k7", "k8")
+OTHER_DIRECTORY = "/srv/etcd"
 STALE_WRITES = 4  # how many of them a member has that stopped early
 # Values of `MemberData.birth`, which tell histories apart.
 NEVER_HAD_LEADER = 0
@@ -91,9 +92,12 @@ class WithFiles:
     joins: Counter[str] = field(default_factory=Counter)
     """How often each host has joined with a new log."""
     bases: dict[str, Base] = field(default_factory=dict)
+    elsewhere: dict[str, list[str]] = field(default_factory=dict)
+    """The writes in each host's directory `OTHER_DIRECTORY`."""
 
     def data_of(self, name, place=DATA):
         token, log = self.data_at(name, place)
+        log = self.elsewhere[name] if place == OTHER_DIRECTORY else log
         cluster, member = self.ids(name, token)
         founders = tuple(AttachedWorld.marker(self, other, token).member_id for other in self.machines)
         base = self.bases.get(name, Base()) if place == DATA else Base()
@@ -221,11 +225,13 @@ class HostWithFiles:
             rows = (f"{backup.name} {json.dumps(json.loads(backup.encode()))}" for backup in backups)
             return command_result("\n".join(("@@backups", *rows, "@@end\n")))
         if command.script == scripts.load("data/list_aside"):
-            rows = (
+            rows = [
                 f"{DATA}/{ASIDE}.{stamp}\t{time_of(len(log)).timestamp():.0f}\t"
                 for (name, stamp), (_, log) in self.world.kept.items()
                 if name == self.name and log
-            )
+            ]
+            if OTHER_DIRECTORY in command.args and self.name in self.world.elsewhere:
+                rows.append(f"{OTHER_DIRECTORY}\t1\t")  # its date is the oldest of all copies
             return command_result("\n".join(rows))
         if command.script == scripts.load("etcdctl/read") and "get" in command.args:
             return command_result(json.dumps({"header": self._header()}))

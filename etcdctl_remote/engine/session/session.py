@@ -16,6 +16,7 @@ from ...remote.fleet import Fleet
 from .contact import Contact
 from .local_certificates import LocalCertificates, StoreAccess
 from .records import Records
+from .stray_records import unrecorded_strays
 from .user_interface import UserInterface
 
 if TYPE_CHECKING:
@@ -87,7 +88,10 @@ class Session:
     def observe(
         self, paths: Mapping[str, Sequence[str]] | None = None, dials: Collection[str] = ()
     ) -> ClusterState:
-        return self.observer.observe(paths, dials)
+        state = self.observer.observe(paths, dials)
+        for stray in unrecorded_strays(self.cluster, state):
+            self.record_sighting("observation", stray, f"{stray.host} has its data in {stray.data}")
+        return state
 
     def with_confirmed_plan(self, plan: ConfirmedPlan, begin: Callable[[], object]) -> ConfirmedSession:
         """Return a session that may execute this plan. Only the code that asks the operator calls this."""
@@ -98,6 +102,22 @@ class Session:
         if self.journal:
             self.journal(event)
         self.ui.listen(event)
+
+    def record_sighting(self, task: str, sighting: Event, message: str) -> None:
+        """Journal what a later task may no longer see. Without a journal, add a run of `task` that ends with `message`."""
+        from ...plan.journal import Journal  # noqa: PLC0415 (a healthy cluster needs no journal)
+
+        if self.journal:
+            self.journal(sighting)
+            return
+        journal = Journal(journal_path(self.cluster.source), warn=self.ui.tell)
+        try:
+            journal.start(task, self.cluster.name, {})
+        except Problem as problem:
+            self.ui.warn(f"{problem.message}. So later tasks may miss what this one has seen")
+            return
+        journal(sighting)
+        journal.end(0, message)  # 0 is the exit code
 
     def past_entries(self) -> Iterator[Entry]:
         """Read the journal entries of earlier runs, and report damaged ones."""

@@ -33,6 +33,8 @@ class CopyKind(StrEnum):
     BACKUP = "backup"
     TIMER = "timer"
     MOVED_ASIDE = "moved-aside"
+    STRAY = "stray"
+    """A directory in which a member was seen to run, and that its unit no longer names."""
 
 
 @dataclass(frozen=True)

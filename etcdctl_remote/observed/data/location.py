@@ -8,11 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 
 from ...desired.inventory import value_checks
+from ...desired.layout import Layout
 from ...values import untrusted
 from ..host.file_state import PathState
-from ..host.unit_state import WrongDataDir
+from ..host.unit_state import Directories, WrongDataDir
 from ..state import Data, HostState
 from .directory import log_ids, read_contents
 
@@ -55,7 +57,9 @@ def find_real_data(
     if not locations or locations[0].holds_member(marked):
         return None, None
     in_unit, *others = locations
-    place = next((other for other in others if other.holds_member(marked) and _has_valid_paths(other)), None)
+    place = next(
+        (other for other in others if other.holds_member(marked) and _are_valid(other.data, other.wal)), None
+    )
     if place is None:
         return None, None
     wrong_paths = " and ".join(untrusted.clean(path) for path in (in_unit.data, in_unit.wal) if path)
@@ -69,7 +73,12 @@ def former_directories(locations: Sequence[DataLocation], marked: tuple[int, int
     in_unit, *others = locations
     paths: list[str] = []
     for other in others:
-        if other.ids and other.ids == in_unit.ids and other.holds_member(marked) and _has_valid_paths(other):
+        if (
+            other.ids
+            and other.ids == in_unit.ids
+            and other.holds_member(marked)
+            and _are_valid(other.data, other.wal)
+        ):
             paths += (other.data, other.wal)
     return tuple(path for path in dict.fromkeys(paths) if path not in ("", in_unit.data, in_unit.wal))
 
@@ -91,13 +100,38 @@ def has_other_files(host: HostState, path: str) -> bool:
 
 def other_data_dir(host: HostState) -> str:
     """Return the data directory of the running process, if its unit names another one."""
-    flags = dict(flag.split("=", 1) for flag in host.unit.flags or () if "=" in flag)
-    in_use = flags.get("--data-dir", "").rstrip("/")
-    return in_use if host.installed and in_use and in_use != host.installed.data else ""
+    in_use = directories_in(host.unit.flags or ())
+    return in_use.data if host.installed and in_use and in_use.data != host.installed.data else ""
 
 
-def _has_valid_paths(place: DataLocation) -> bool:
+def directories_in(flags: Sequence[str]) -> Directories | None:
+    """Read the directories on etcd's command line, as `--name=value` or `--name value`; None unless they are valid."""
+    words = [word for flag in flags for word in flag.split("=", 1)]
+    following = dict(pairwise(words))
+    data = following.get("--data-dir", "").rstrip("/")
+    wal = following.get("--wal-dir", "").rstrip("/").removesuffix("/wal")
+    return Directories(data, wal) if data and _are_valid(data, wal) else None
+
+
+def find_stray(paths: Layout, host: HostState) -> Directories | None:
+    """Return where a member has its data, unless the inventory's `paths` name that place.
+
+    A process that is ready shows this, whatever its unit says by now. Without one, the unit does.
+    """
+    if host.installed is None or host.old_unit:
+        return None
+    expected = Directories(paths.data, paths.wal or "")
+    in_unit = Directories(host.installed.data, host.installed.wal)
+    in_use = host.unit.directories if host.unit.active == "active" and host.unit.digest else None
+    if in_use is None:
+        return in_unit if host.data is Data.MEMBER and in_unit != expected else None
+    # The host resolves a second name of the log's directory, such as a link, only for the unit.
+    is_expected = in_use.data == expected.data and expected.wal in (in_use.wal, in_unit.wal)
+    return None if is_expected else in_use
+
+
+def _are_valid(*paths: str) -> bool:
     try:
-        return all(value_checks.check_remote_path(path) == path for path in (place.data, place.wal) if path)
+        return all(value_checks.check_remote_path(path) == path for path in paths if path)
     except ValueError:
         return False

@@ -25,6 +25,7 @@ from .other_clusters import describe_cloned_host, describe_other_data
 from .remedies import Remedy, runner_on, wording_of, wording_on
 from .split import serves_alone
 from .start_obstacles import doubts, fails_to_start, obstacles
+from .stray_data import describe_stray_data
 from .vacancies import vacancies
 
 
@@ -223,6 +224,8 @@ def _down(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRo
 def _why_down(cluster: ClusterSpec, state: ClusterState, row: StatusRow, host: HostState) -> Coded | None:
     """Explain why a member on a reachable host is unhealthy or would not start again; None if it is fine."""
     name = host.node
+    if stray_data := describe_stray_data(cluster, state, host):
+        return stray_data
     fix = data_loss.advise_start(cluster, state, name)
     a_copy_runs = any(other.copy_of for other in state.hosts.values())
     disturbed_by_copy = name in state.up_but_not_serving and a_copy_runs

@@ -88,7 +88,16 @@ def find_overrides(
     by_source: dict[StartSource, Obstacle] = {}
     for change in changes:
         by_source.setdefault(change.origin.source, _to_obstacle(host, change, expected))
-    return tuple(by_source.values())
+    return tuple(by_source.values()) or tuple(_return_to_old_data(host, on_disk))
+
+
+def _return_to_old_data(host: HostState, start: Launch) -> Iterator[Obstacle]:
+    """Find an edit of the data directory that was undone while etcd still runs with it."""
+    named = start.flags.get("data-dir")
+    if host.stray and host.unit.running and named and named.value.rstrip("/") != host.stray.data:
+        directory = untrusted.quotable(named.value, most=200)
+        symptom = f"it runs with its data in {host.stray}, but would start with that in {directory}"
+        yield Obstacle(symptom, "follow the advice of `status`", Basis.CERTAIN, fixed_by_deploy=True)
 
 
 def _expected_flags(cluster: ClusterSpec, host: HostState, unit: Sequence[StartSource]) -> dict[str, str]:

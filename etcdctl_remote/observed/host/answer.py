@@ -19,7 +19,7 @@ from ...desired.layout import Layout
 from ...scripts import sections
 from ...values import untrusted
 from ..data.directory import log_ids, read_contents, read_log_id, read_moved_aside
-from ..data.location import DataLocation, find_real_data, former_directories, places
+from ..data.location import DataLocation, directories_in, find_real_data, former_directories, places
 from ..diagnosis.next_start import read_next_start
 from ..member import etcdctl
 from ..state import HostState
@@ -156,6 +156,7 @@ def _unit(answer: Mapping[str, list[str]]) -> UnitState:
         digest=digest or None,
         # `commanded` lists the drop-ins that set ExecStart=. The process's flags are then not ours.
         flags=None if answer.get("commanded") else _flags(answer.get("flags", [])),
+        directories=directories_in(answer.get("flags", [])),
         load=show.get("LoadState", ""),
         frozen=_frozen(show.get("FreezerState", ""), answer.get("state", [])),
     )

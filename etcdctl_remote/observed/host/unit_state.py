@@ -24,6 +24,17 @@ YOUNG = 30.0
 
 
 @dataclass(frozen=True)
+class Directories:
+    """Where a member keeps its data, named as `paths.data` and `paths.wal` would."""
+
+    data: str
+    wal: str = ""
+
+    def __str__(self) -> str:
+        return " and ".join(filter(None, (self.data, self.wal)))
+
+
+@dataclass(frozen=True)
 class UnitState:
     """etcd.service as systemd sees it."""
 
@@ -44,6 +55,8 @@ class UnitState:
     """The binary the running process executes, links resolved."""
     flags: tuple[str, ...] | None = None
     """The running process's command line, `--name=value` each; None where a drop-in of the operator's gives it."""
+    directories: Directories | None = None
+    """The directories on the running process's command line, whoever gives it; None if it names no valid ones."""
     crashes: int = 0
     """How often systemd has restarted it after a crash since it was last started explicitly."""
     load: str = ""

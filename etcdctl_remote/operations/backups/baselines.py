@@ -121,11 +121,9 @@ def remember_fall(session: Session, task: str, baselines: Sequence[Baseline], fa
 
     The members are asked again first. Their first answers may be older than a baseline, or from before they caught up.
     """
-    from .sightings import record_sighting  # noqa: PLC0415 (`health` needs this only after a loss)
-
     confirmed = revision_fall(baselines, session.observe()) if fall.sighting else None
     if confirmed and confirmed.sighting:
-        record_sighting(session, task, confirmed.sighting, confirmed.advice(session.cluster.name))
+        session.record_sighting(task, confirmed.sighting, confirmed.advice(session.cluster.name))
 
 
 def revision_fall(baselines: Sequence[Baseline], state: ClusterState) -> Fall | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ...errors import Refused, mark_unchanged
-from ...observed.data.copies import CopyRanking, DataCopy, is_provably_newer
+from ...observed.data.copies import CopyKind, CopyRanking, DataCopy, is_provably_newer
 from ...observed.diagnosis.best_copy import advise_rebuild, command_for, describe
 from ...observed.diagnosis.remedies import RESTORE
 from ...salvage.salvage import PARTIAL, nothing_to_salvage_error
@@ -75,7 +75,12 @@ def evidence_for(survey: CopySurvey, member: DataCopy) -> OtherCopies:
 def newer_backup(ranking: CopyRanking, member: DataCopy, revision: int | None = None) -> DataCopy | None:
     """Return the best backup with writes that `member` lacks. After a salvage, `revision` is the member's exact one."""
     exact = member if revision is None else replace(member, revision=revision)
-    return next((copy for copy in _related_backups(ranking, member) if is_provably_newer(copy, exact)), None)
+
+    def is_newer(copy: DataCopy) -> bool:
+        has_longer_log = copy.kind is CopyKind.STRAY and copy.position > member.position
+        return has_longer_log or is_provably_newer(copy, exact)
+
+    return next(filter(is_newer, _related_backups(ranking, member)), None)
 
 
 def refuse_older(ranking: CopyRanking, member: DataCopy, backup: DataCopy | None) -> None:
@@ -90,6 +95,13 @@ def refuse_older(ranking: CopyRanking, member: DataCopy, backup: DataCopy | None
                 f"run {command_for(backup)}. To use the older data anyway, run {command_for(member)}",
             )
         )
+    if unread := _unexamined_stray(ranking):
+        raise mark_unchanged(
+            Refused(
+                f"{unread.name} ({unread.condition}) may be newer than {describe(member)}",
+                f"run {command_for(unread)}, or {command_for(member)} if you know that its data is not older",
+            )
+        )
     if member.revision is None and (later := _later_backup(ranking, member)):
         raise mark_unchanged(
             Refused(
@@ -97,6 +109,11 @@ def refuse_older(ranking: CopyRanking, member: DataCopy, backup: DataCopy | None
                 f"run {command_for(later)}, or {command_for(member)} if you know that its data is not older",
             )
         )
+
+
+def _unexamined_stray(ranking: CopyRanking) -> DataCopy | None:
+    strays = (copy for copy in ranking.copies if copy.kind is CopyKind.STRAY)
+    return next((copy for copy in strays if not (copy.usable or copy.damaged)), None)
 
 
 def _later_backup(ranking: CopyRanking, member: DataCopy) -> DataCopy | None:

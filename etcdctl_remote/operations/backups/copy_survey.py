@@ -1,4 +1,4 @@
-"""Find every copy of the cluster's data: in members, backups, the timers' backups and moved-aside folders. Only reads.
+"""Find every copy of the cluster's data: in members, backups, the timers' backups and folders on the hosts. Only reads.
 
 A stopped member's files are downloaded and examined, because its database alone may be damaged, or far behind its log.
 A copy that cannot be read is reported, and the survey goes on.
@@ -15,6 +15,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import cached_property
+from itertools import chain
 from pathlib import Path
 
 from ...backups.local_files import explain_errors
@@ -22,6 +23,7 @@ from ...desired.inventory.abilities import has_start_guard
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
+from ...engine.session.stray_records import read_strays
 from ...errors import Problem
 from ...observed.data.copies import AFTER_LOSS, ENDED, CopyKind, CopyRanking, DataCopy, rank, written_at
 from ...observed.diagnosis.best_copy import advise_rebuild, is_down, shows_loss, start_is_enough
@@ -35,7 +37,7 @@ from ...salvage.method import Outcome
 from ..patroni import old_keys
 from .backup_copies import add_backup_for_log_gap, list_backups
 from .damaged_members import examine_files
-from .host_copies import read_moved_folders
+from .host_copies import MovedFolder, read_moved_folders
 from .newer_data import outvoted_members, remember_outvoted
 from .newer_records import NewerMembers, newer_records, undecided_nodes
 from .surviving_logs import Survivor, read_logs
@@ -56,7 +58,11 @@ class CopySurvey:
 
     @cached_property
     def ranking(self) -> CopyRanking:
-        copies = [*map(self._member, with_remains(self.state)), *self._backups]
+        copies = [
+            *map(self._member, with_remains(self.state)),
+            *self._backups,
+            *map(self._stray, self.strays),
+        ]
         copies += list(self._moved_aside(copies))
         ranking = rank(copies, self._last_cluster_id())
         if ranking.best or not undecided_nodes(self.newer):
@@ -98,11 +104,30 @@ class CopySurvey:
 
         return [replace(copy, history_label=AFTER_LOSS) if is_after_loss(copy) else copy for copy in backups]
 
+    @cached_property
+    def _folders(self) -> dict[str, list[MovedFolder]]:
+        return read_moved_folders(self.session, self.state)
+
+    @cached_property
+    def strays(self) -> list[MovedFolder]:
+        """The other directories in which members were seen to run since the last restore. Without one, no host is asked."""
+        last_id = self._last_cluster_id()
+        records = [stray for stray in read_strays(self.session.cluster) if last_id in (0, stray.cluster_id)]
+        folders = chain.from_iterable(self._folders.values()) if records else ()
+        return [folder for folder in folders if folder.stray in records]
+
+    def _stray(self, folder: MovedFolder) -> DataCopy:
+        """Examine a stray directory, whatever its date: a start with the older data makes that look more recent."""
+        copy = DataCopy(str(folder), CopyKind.STRAY, "not examined", written=folder.written, usable=False)
+        copy = self._with_files(copy, folder.node, (folder.path, folder.wal))
+        return replace(copy, condition=f"in {folder.path}, {copy.condition}")
+
     def _moved_aside(self, others: list[DataCopy]) -> Iterator[DataCopy]:
         """List the moved-aside folders. Examine a host's last one, if it was written after all `others`."""
         of_old_history = (copy for copy in others if copy.history_label != AFTER_LOSS)
         dates = [copy.written for copy in of_old_history if copy.usable and copy.written]
-        for folders in read_moved_folders(self.session, self.state).values():
+        for of_host in self._folders.values():
+            folders = [folder for folder in of_host if not folder.stray]
             for moved in folders:
                 copy = DataCopy(
                     str(moved), CopyKind.MOVED_ASIDE, "not examined", written=moved.written, usable=False
@@ -173,14 +198,18 @@ class CopySurvey:
 
 
 def rank_if_in_doubt(session: Session, state: ClusterState) -> tuple[ClusterState, CopyRanking | None]:
-    """Rank the copies if the quorum and some data are lost. Return the state with rebuild advice, and the ranking."""
+    """Rank the copies of a cluster that is down, if data is lost or stray. Return the state with advice, and the ranking."""
     if not is_down(state):
         return state, None
     logs = read_logs(session, state, tell=False)
-    if not (shows_loss(session.cluster, state) or _logs_show_loss(session.cluster, state, logs)):
+    has_loss = shows_loss(session.cluster, state) or _logs_show_loss(session.cluster, state, logs)
+    if not (has_loss or read_strays(session.cluster)):
         return state, None
     with work_folder() as folder:
-        ranking = CopySurvey(session, state, logs, folder, newer_records(session.cluster, state)).ranking
+        survey = CopySurvey(session, state, logs, folder, newer_records(session.cluster, state))
+        if not (has_loss or survey.strays):
+            return state, None
+        ranking = survey.ranking
     if not start_is_enough(session.cluster, state, ranking):
         state = replace(state, rebuild_advice=advise_rebuild(ranking))
         remember_outvoted(session, state, logs)

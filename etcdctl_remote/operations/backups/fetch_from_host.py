@@ -26,6 +26,7 @@ from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
+from ...engine.session.stray_records import read_strays
 from ...errors import Unreachable, UsageError, mark_unchanged
 from ...observed.state import ClusterState
 from ...salvage.findings import Examination
@@ -104,7 +105,9 @@ def _fetch(session: Session, copy: HostCopy, *, dry_run: bool) -> FetchedBackup:
     state = session.observe()
     if copy.node not in state.hosts:
         raise mark_unchanged(Unreachable(f"{copy.node}: {state.unreachable[copy.node]}", "see `status`"))
-    moved_folders = read_folders_of(host, member_paths(session, state, copy.node))
+    moved_folders = read_folders_of(
+        host, member_paths(session, state, copy.node), read_strays(session.cluster)
+    )
     for moved in moved_folders:
         if moved.name == copy.own_name:
             with explain_errors(f"{copy.folder}: the copy cannot be made"):

@@ -27,7 +27,6 @@ from ...plan.journal_entries import Baseline, DataDecision, NewerMember
 from ..patroni import old_keys
 from .baselines import local_baselines, revision_fall, stored_fall_since
 from .newer_records import NewerMembers, newer_records, undecided_nodes
-from .sightings import record_sighting
 from .surviving_logs import Survivor, read_logs, same_cluster
 
 SMALL_DATABASE = 8 << 20
@@ -215,4 +214,4 @@ def _accepted_after(session: Session, written: datetime) -> bool:
 
 
 def _remember(session: Session, record: NewerMember) -> None:
-    record_sighting(session, "observation", record, f"{record.host} has writes that the other members lack")
+    session.record_sighting("observation", record, f"{record.host} has writes that the other members lack")

@@ -6,7 +6,9 @@ A member with newer data than a majority that already serves is refused elsewher
 from __future__ import annotations
 
 from ...engine.session.session import Session
+from ...engine.session.stray_records import read_strays
 from ...errors import Refused, mark_unchanged
+from ...observed.data.copies import CopyKind
 from ...observed.diagnosis.best_copy import is_down
 from ...observed.diagnosis.data_loss import quorum_has_data
 from ...observed.state import ClusterState
@@ -32,15 +34,17 @@ def refuse_empty(session: Session, state: ClusterState, empty: list[str]) -> Non
 
 
 def refuse_outvoting(session: Session, state: ClusterState) -> None:
-    """Refuse to start a cluster in which a majority with older data could elect a leader, and overwrite a newer log."""
+    """Refuse to start a cluster in which a majority with older data could elect a leader, and lose newer writes."""
     if not (is_down(state) and quorum_has_data(session.cluster, state)):
         return
     outvoted = outvoted_members(session.cluster, state, read_logs(session, state, tell=False))
-    if not outvoted:
+    if not (outvoted or read_strays(session.cluster)):
         return
     from ..backups.copy_survey import rank_if_in_doubt  # noqa: PLC0415 (loads salvage and all backup stores)
 
-    ranked_state, _ = rank_if_in_doubt(session, state)  # adds advice on which copy to rebuild from
-    if advice := ranked_state.rebuild_advice:
-        message = f"the data of {' and '.join(outvoted)} has writes that a majority lacks, and a start could overwrite them"
+    ranked_state, ranking = rank_if_in_doubt(session, state)  # adds advice on which copy to rebuild from
+    bests = (history.best for history in ranking.candidates) if ranking else ()
+    newer = outvoted or [copy.name for copy in bests if copy and copy.kind is CopyKind.STRAY]
+    if newer and (advice := ranked_state.rebuild_advice):
+        message = f"the data of {' and '.join(newer)} has writes that a majority lacks, and a start could overwrite them"
         raise mark_unchanged(Refused(Coded("newer-data", message), advice))

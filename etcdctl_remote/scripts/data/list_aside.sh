@@ -1,7 +1,7 @@
 #!/bin/sh
 # Print a line for each folder with a member's data that was moved aside. Its fields are separated by tabs: the folder,
 # when its database was last written, and the folder of its log if that has one of its own.
-# Arguments: $1 the data directory, $2 that of the log or nothing.
+# Arguments: $1 the data directory, $2 that of the log or nothing; then other directories in which a member has run.
 # Writes: nothing.
 #
 # A folder has `member` in it, or is that directory under another name. No file is opened.
@@ -29,5 +29,11 @@ print_folder() {
   echo
 }
 
+data=$1
 wal=$2
-each_moved_aside "$1" print_folder
+shift 2
+each_moved_aside "$data" print_folder
+wal=''
+for other; do
+  [ "$other" -ef "$data" ] || print_folder "$other"
+done

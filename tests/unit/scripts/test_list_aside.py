@@ -67,6 +67,16 @@ def test_the_newest_folder_comes_first_and_a_folder_without_data_is_left_out(hos
     assert second.written.timestamp() == 1000
 
 
+@runs("data/list_aside")
+def test_another_directory_is_listed_unless_it_is_gone_or_is_the_data_directory(host, tmp_path):
+    touch_files(tmp_path, "etcd/member/snap/db", "other/member/snap/db")
+    os.utime(tmp_path / "other/member/snap/db", (1000, 1000))
+    (tmp_path / "link").symlink_to("etcd")
+    others = (str(tmp_path / name) for name in ("gone", "link", "other"))
+    _, text, *_ = host.run("data/list_aside", str(tmp_path / "etcd"), "", *others)
+    assert text == f"{tmp_path}/other\t1000\t\n"
+
+
 @pytest.mark.parametrize(
     "row",
     [

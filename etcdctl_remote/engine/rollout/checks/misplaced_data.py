@@ -98,7 +98,7 @@ def _advise_outdated_data(host: HostState, place: str) -> str:
         f"etcd has been running with its data in {place}, so any data in other directories is out of date"
     )
     if host.members and len(host.members) == 1:
-        return f"{problem}. No other member has that data: move it to the inventory's directories as in {MOVE_GUIDE}"
+        return f"{problem}. No other member has that data: follow the advice of `status`"
     return (
         f"{problem}. Run `replace-node --name {host.node}` to add it as a new member "
         "that uses the inventory's directories"

@@ -16,6 +16,7 @@ from etcdctl_remote.desired.host.spec import Platform
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed.diagnosis.overrides import find_overrides
 from etcdctl_remote.observed.diagnosis.start_sources import read_sources
+from etcdctl_remote.observed.host.unit_state import Directories
 from etcdctl_remote.observed.observe import Question, command
 from etcdctl_remote.scripts import sections
 from tests.shells import runs, sh
@@ -171,3 +172,8 @@ def test_a_unit_may_name_the_data_by_a_link_but_not_a_copy(tmp_path, linked):
 def test_variables_of_other_programs_stay_on_the_host(tmp_path):
     output = run_observation(tmp_path, {DROP_IN: "EnvironmentFile=ROOT/e", "e": f"PASSWORD=hunter2\n{FORCE}"})
     assert (FORCE in output, "hunter2" in output) == (True, False)
+
+
+def test_an_undone_edit_forbids_a_restart_while_etcd_runs_in_the_other_directory(tmp_path):
+    host = replace(HOST, stray=Directories("/srv/etcd"))
+    assert override_symptoms(tmp_path, {}, host) == ["it runs with its data in /srv/etcd"]

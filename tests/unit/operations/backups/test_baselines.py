@@ -164,4 +164,4 @@ def test_a_member_that_was_only_behind_leaves_no_record(cluster):
 def test_a_journal_that_cannot_be_written_causes_only_a_warning(cluster):
     journal_path(cluster.source).mkdir()
     (warning,) = observe_revisions(cluster, [GOOD], first=7, second=7)
-    assert "only until new writes" in warning
+    assert "later tasks may miss what this one has seen" in warning

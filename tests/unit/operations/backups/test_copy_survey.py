@@ -20,7 +20,8 @@ from etcdctl_remote.engine.session.cache import work_folder
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.backups import without_quorum
 from etcdctl_remote.operations.backups.damaged_members import SalvageRequest
-from tests.simulation.damaged_cluster import WRITES, Fate
+from etcdctl_remote.plan.journal_entries import StrayData
+from tests.simulation.damaged_cluster import OTHER_DIRECTORY, WRITES, Fate
 from tests.simulation.disasters import WITHOUT_QUORUM, new_disaster_operator
 
 CURRENT = Fate.CURRENT
@@ -85,6 +86,54 @@ def test_a_moved_aside_folder_is_examined_only_if_it_is_the_last_written_copy(
     operator.apply_fates(EMPTIED, EMPTIED, EMPTIED)
     assert operator.advised_command().startswith(f"restore --from {best}")
     assert operator.world.sent == sent
+
+
+def see_other_directory(operator, writes, cluster_id=None):
+    """A task has seen n1 run in another directory, which has this number of writes by now."""
+    operator.world.elsewhere["n1"] = list(WRITES[:writes])
+    record = StrayData("n1", cluster_id or operator.world.ids("n1")[0], OTHER_DIRECTORY, wal="")
+    operator.session().record_sighting("observation", record, "")
+
+
+def test_a_newer_directory_that_a_task_has_seen_is_the_best_copy(operator):
+    see_other_directory(operator, writes=8)
+    operator.apply_fates(STALE, EMPTIED, EMPTIED)
+    assert operator.advised_command() == "restore --from n1:srv-etcd"
+    with pytest.raises(Refused, match=r"n1:srv-etcd \(revision 9\) is newer than the data of every member"):
+        operator.recover()
+
+
+def test_members_are_not_started_while_another_directory_has_newer_writes(operator):
+    see_other_directory(operator, writes=8)
+    operator.apply_fates(STALE, STALE, STALE)
+    assert operator.advised_command() == "restore --from n1:srv-etcd"
+    with pytest.raises(Refused, match="n1:srv-etcd has writes that a majority lacks"):
+        operator.start()
+
+
+@pytest.mark.parametrize(
+    "sighting",
+    [
+        pytest.param({"writes": 2}, id="older"),
+        pytest.param({"writes": 4}, id="equal"),
+        pytest.param({"writes": 8, "cluster_id": 7}, id="before a restore"),
+    ],
+)
+@pytest.mark.parametrize(("others", "command"), [(EMPTIED, "recover"), (STALE, "start")])
+def test_another_directory_without_newer_writes_stops_no_task(operator, sighting, others, command):
+    see_other_directory(operator, **sighting)
+    operator.apply_fates(STALE, others, others)
+    assert operator.advised_command() == command
+    getattr(operator, command)()
+    assert operator.world.served()["n1"] == list(WRITES[:4])
+
+
+def test_recover_does_not_pass_over_a_directory_that_it_cannot_examine(operator, monkeypatch):
+    monkeypatch.setattr(packed, "SPARE", 1 << 60)  # no disk has room for the download
+    see_other_directory(operator, writes=8)
+    operator.apply_fates(STALE, EMPTIED, EMPTIED)
+    with pytest.raises(Refused, match=r"n1:srv-etcd \(in /srv/etcd, not examined\) may be newer"):
+        operator.recover()
 
 
 def test_a_newer_backup_without_a_quorum_is_advised_by_name(operator):
