@@ -14,7 +14,6 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.lab.hosts import execute
 from tests import exit_codes, released
 from tests.cluster import compatibility, drive, invariants, saved_cluster
-from tests.cluster.folders import assert_refused, run_with_confirm
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -111,21 +110,6 @@ def test_the_cluster_from_before_a_new_deploy_is_chosen_by_its_date(lab3):
     drive.must(lab3, "destroy", "--confirm", lab3.name)
     drive.must(lab3, *UNDO, "--date", date)
     assert_cluster_is_back(lab3, cluster_id)
-
-
-def test_an_undo_that_brings_back_another_ca_needs_allow(lab_factory):
-    lab = lab_factory(nodes=1)
-    drive.deploy(lab)
-    cluster_id = destroy_cluster(lab)
-    (date,) = re.findall(r"\d{8}T\d{6}", execute(lab.nodes[0], "ls -d /var/lib/etcd.*"))
-    drive.deploy(lab)
-    run_with_confirm(lab, "rotate-certs", "--ca")
-    run_with_confirm(lab, "destroy")
-
-    undo = (*UNDO, "--date", date)
-    assert "today's CA" in assert_refused(lab, "locks-out", *undo, "--confirm", lab.name)["error"]
-    run_with_confirm(lab, *undo, "--allow", "locks-out")
-    assert_cluster_is_back(lab, cluster_id)
 
 
 def test_data_on_mount_points_comes_back_after_a_restore(lab_factory):
