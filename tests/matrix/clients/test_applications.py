@@ -69,7 +69,7 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
         restarted = task("restart", "-y")
         clients.assert_canary_ran(restarted)
         assert ("is resumed" in restarted.err) is (not newest)
-        task("upgrade", "--to", new_version, *confirm)
+        task("upgrade", "--to", new_version, *confirm, *(() if newest else ("--allow", "known-bugs")))
         drive.must(lab, "backup")
 
         # Change the members.
