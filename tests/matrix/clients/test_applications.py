@@ -77,7 +77,7 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
         if patroni_version == "patroni 3.0.2":
             # A new member gets a user in etcd, which invalidates all tokens. This Patroni keeps using its old one.
             refused = drive.run(lab, "add-node", "-y")
-            assert refused.code == exit_codes.USAGE, refused
+            assert refused.code == exit_codes.REFUSED, refused
             assert "demotes its primary" in refused.err, refused
             drive.list_only_nodes(lab, "n1", "n2", "n3")
             members = lab.nodes[:3]
