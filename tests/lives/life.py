@@ -27,6 +27,8 @@ UNFINISHED = "unfinished: "
 _NO_CA_KEY = "it needs a certificate, but the CA's key is not on this computer"
 _LEFT_OUT_CLIENTS = "this folder lacks the current certificates or inventory"
 """What `start` says, with exit code 1, if it cannot end a restore from an outdated folder."""
+_OBJECTION = "Otherwise, to confirm"
+"""In a refusal that first advises a safe way, and then names the flags that overrule it."""
 NO_LAST_LINES = {
     "overview": "it has one row for a cluster",
     **dict.fromkeys(
@@ -170,8 +172,8 @@ class Life:
             self.model.in_use = None
         done = drive.run(self.here, *words, *(["-y"] if asks else []), program=program or self.program)
         self.log(f"$ {line}    # {done.seconds:.1f} s\n{done}")
-        if done.code == exit_codes.USAGE and follow_advice.confirming_flags(done) == self.confirm.split():
-            return self.attempt(f"{line} {self.confirm}", program)
+        if _OBJECTION not in done.err and (agreeing := with_printed_flags(line, done)) != line:
+            return self.attempt(agreeing, program)
         if _needs_newer_store(done) and self._catch_up():
             return self.attempt(line, program)
         self._update_model(words, done)
@@ -186,13 +188,16 @@ class Life:
         """Run a task that must succeed: at once, or after the commands that its refusals print.
 
         `waiting` are the refused commands whose advice led here. Advice that leads back to one of them is a circle.
+        An objection is overruled only when none of its advice is left to follow.
         """
-        chain = (*waiting, line.removesuffix(f" {self.confirm}"))
+        chain = (*waiting, line.partition(f" {self.confirm}")[0])
         assert chain[-1] not in waiting, f"a circle of advice: {' → '.join(chain)}"
         followed = []
         while (done := self.attempt(line)).code == exit_codes.REFUSED:
             message = [text for text in follow_advice.error_lines(done) if not text.startswith(UNFINISHED)]
             command = self.advised_command(message, followed)
+            if not command and (agreeing := with_printed_flags(line, done)) != line:
+                return self.run(agreeing, waiting)
             assert command, f"{line} is refused after {followed}, and names nothing else: {done}"
             assert len(waiting) + len(followed) <= follow_advice.LIMIT, f"too much advice: {chain}: {done}"
             self.run(command, chain)
@@ -308,6 +313,12 @@ class Life:
         else:
             model.before_restore = model.keys
             model.keys = dict(restored)
+
+
+def with_printed_flags(line, done):
+    """Add the flags that a run without a terminal has named in place of its question, and that the line lacks."""
+    flags = re.split(r" (?=--)", " ".join(follow_advice.confirming_flags(done)))
+    return " ".join([line, *(flag for flag in flags if flag not in line)])
 
 
 def _needs_newer_store(done):

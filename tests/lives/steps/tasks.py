@@ -18,6 +18,7 @@ _OLD_DATA_GONE = (
     "there is no data from before",
     "before that restore, ",
 )
+_ALLOW_LOCKOUT = "--allow locks-out"
 PUT_LARGE = "head -c 750000 /dev/urandom | base64 | etcdctl.sh put /large 2>&1"
 
 command("restart", "restart")
@@ -91,15 +92,21 @@ def _minor(life):
 
 @step("rotate-certs")
 def replace_ca(life, number):
-    """Replace the CA. The task may pause for a `deploy` or for unknown clients, but declared clients must keep working."""
-    for flags in ("", life.confirm):
-        done = life.attempt(f"rotate-certs --ca {flags}")
+    """Replace the CA. The task may pause for a `deploy` or for unknown clients, but declared clients must keep working.
+
+    There are no other clients to give new files to, so the operator allows their lockout once the task has named that flag.
+    """
+    allow = ""
+    for confirm in ("", life.confirm):
+        done = life.attempt(f"rotate-certs --ca {confirm} {allow}")
         if done.code == 0:
             return
         checks.clients(life)
         if any("run `deploy`" in line for line in follow_advice.error_lines(done)):
             _deploy_during_ca_replacement(life)
-    life.run(f"rotate-certs --ca {life.confirm}")
+        if _ALLOW_LOCKOUT in done.err:
+            allow = _ALLOW_LOCKOUT
+    life.run(f"rotate-certs --ca {life.confirm} {allow}")
 
 
 def _deploy_during_ca_replacement(life):
