@@ -48,6 +48,7 @@ class Reader:
     def follow(self, name, transcript, before=lambda command: None):
         """Run every step of the page, even after a failure. Then assert that the page shows the real output."""
         text = page(name)
+        assert "--allow" not in text, f"{name}: on a sound cluster, no command needs --allow"
         steps = [(step, self._for_lab(step)) for step in guide_pages.steps(text)]
         to_examples = {real: example for example, real in self.examples.items()}
         with transcript.open("w", buffering=1, encoding="utf-8") as file:
