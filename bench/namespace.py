@@ -92,7 +92,17 @@ def delete_and_restore(watch: Stopwatch, namespace: str) -> tuple[float, float, 
 
 def measure(watch: Stopwatch, source: Path) -> Iterator[str]:
     run_task(watch, "deploy", "--confirm", NAME)
-    run_task(watch, "restore", "--from", str(source), "--foreign", "--confirm", NAME)
+    run_task(
+        watch,
+        "restore",
+        "--from",
+        str(source),
+        "--foreign",
+        "--confirm",
+        NAME,
+        "--allow",
+        "unverified-backup",
+    )
     run_task(watch, "backup")
     usage_seconds, cpu = medians(partial(list_usage, watch))
     yield f"usage --from {source.stat().st_size / 2**30:.2f} GiB: {usage_seconds:.1f} s ({cpu:.1f} s of CPU)"

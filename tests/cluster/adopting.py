@@ -37,6 +37,16 @@ def write_inventory(lab):
     return inventory, done
 
 
+def allow_v2_loss(installer):
+    """Return what a script adds to a restore, or to an upgrade to 3.6, if the installer has turned the v2 API on."""
+    return ("--allow", "v2-keys") if "enable-v2" in installer.settings else ()
+
+
+def allow_unknown_clients(installer):
+    """Return what a script adds to replace the installer's CA: without its key, the store knows none of its clients."""
+    return ("--allow", "locks-out") if installer.ca else ()
+
+
 def attach(lab, *flags, program=drive.PROGRAM):
     """Attach, and point the inventory to the lab's release archives."""
     done = inspect_hosts(lab, *flags, program=program, task="attach")

@@ -30,13 +30,13 @@ PORTS = {"client": 2379, "peer": 2380}
 _PEM = re.compile(rb"-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----\n", re.S)
 
 
-def replace_ca(lab: Lab, which: str) -> None:
+def replace_ca(lab: Lab, which: str, *flags: str) -> None:
     """Replace one CA. Assert two rolling restarts, and that only this CA's files and issuer have changed."""
     before = certificate_hashes(lab)
     starts = drive.start_counts(lab)
     issuers_before = issuers(lab)
 
-    drive.must(lab, "rotate-certs", "--ca-only", which, "-y", "--confirm", lab.name)
+    drive.must(lab, "rotate-certs", "--ca-only", which, "-y", "--confirm", lab.name, *flags)
 
     # Each member has restarted twice.
     plan = next(entry for entry in last_run(lab) if entry["event"] == "plan")

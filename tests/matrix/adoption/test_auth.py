@@ -88,8 +88,8 @@ def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeyp
             ("replace-node", "--name", "n2", *confirm),
         ):
             drive.must(lab, *words)
-        drive.must(lab, "restore", "--from", "latest", *confirm, "--allow", "locks-out")  # for simple tokens
-        drive.must(lab, "rotate-certs", "--ca", *confirm)
+        drive.must(lab, "restore", "--from", "latest", *confirm, *adopting.allow_v2_loss(installer))
+        drive.must(lab, "rotate-certs", "--ca", *confirm, *adopting.allow_unknown_clients(installer))
 
         # A declared client gets access only to its prefix.
         adopting.edit(lab, auth=True, clients={"app": {"hosts": ["n1"], "prefix": "/app/"}})
@@ -147,6 +147,7 @@ def test_without_roots_password_the_data_moves_by_the_printed_restore(lab_factor
     (tmp_path / "db").write_bytes(base64.b64decode(database))
     lab.inventory.write_text(inventory)
     adopting.edit(lab, nodes={new.name: new.address})
-    drive.must(lab, "restore", "--from", str(tmp_path / "db"), "--foreign", "--confirm", lab.name)
+    allowed = ("--allow", "unverified-backup", "--allow", "locks-out")  # no old endpoint stays
+    drive.must(lab, "restore", "--from", str(tmp_path / "db"), "--foreign", "--confirm", lab.name, *allowed)
     execute(new, "echo new | etcdctl.sh user passwd root --interactive=false")
     assert execute(new, "etcdctl.sh --user=root:new get precious").split() == ["precious", "kept"]

@@ -79,6 +79,7 @@ def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_pat
     )
     lab = lab_factory(version=installer.version)
     confirm = ("--confirm", lab.name)
+    v2_loss = adopting.allow_v2_loss(installer)
     # Files of others beside etcd's data and log. Each has 7 bytes, and no task may change its owner or size.
     foreign_files = ("/var/lib/etcd/default/member/snap/db", "/var/lib/etcd/.notes", f"{wal}/README")
 
@@ -106,11 +107,11 @@ def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_pat
         installers.etcdctl(lab.nodes[0], installer, "put", "precious", "newer")
         planned = drive.must(lab, "restore", "--from", "latest", "-n").out
         assert ("the v2 API is on" in planned) is ("enable-v2" in installer.settings)
-        run("restore", "--from", "latest")
+        run("restore", "--from", "latest", *v2_loss)
         assert precious_values() == {"kept"}  # the value in the backup that `adopt` took
         # The restored log is where the old unit does not look, so the adoption cannot be undone now.
         assert "would not find the log" in drive.run(lab, "adopt", "--undo", "-y").err
-        run("restore", "--undo")
+        run("restore", "--undo", *v2_loss)
 
         # Change etcd's user, and finish the adoption.
         adopting.edit(lab, user="etcd")
@@ -120,7 +121,7 @@ def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_pat
         assert execute(lab.nodes[0], show_wanted_by).split() == ["multi-user.target"]
 
         # Upgrade, and replace a member.
-        run("upgrade", "--to", upgraded)
+        run("upgrade", "--to", upgraded, *v2_loss)
         execute(lab.node("n2"), "chmod 755 /var/lib/etcd")
         run("replace-node", "--name", "n2")
         assert execute(lab.node("n2"), "stat -c %a /var/lib/etcd").strip() == "755"
@@ -200,7 +201,7 @@ def test_certificates_with_the_subject_of_their_ca_serve_until_they_are_renewed(
         adopting.edit(lab, pki=inventory["pki"] | {"names": ["etcd.example.net"]})
         drive.must(lab, "deploy", *confirm)
         assert "etcd.example.net" in str(drive.served_certificate(lab.nodes[0], port=2379).extensions)
-        drive.must(lab, "upgrade", "--to", "3.6.18", *confirm)
+        drive.must(lab, "upgrade", "--to", "3.6.18", *confirm, "--allow", "v2-keys")
         assert drive.get(new, "precious") == "kept"
         drive.assert_converged(lab)
 

@@ -1,7 +1,7 @@
 """A cluster without TLS is adopted, and moved to TLS step by step while it serves.
 
 `tls.clients` goes from "off" (http) over "both" (serve both, advertise http) and "preferred" (serve both, advertise https)
-to "on" (https only). A *plain* client uses http. A task exits with USAGE if it needs the cluster's name as confirmation.
+to "on" (https only). A *plain* client uses http.
 """
 
 from __future__ import annotations
@@ -81,11 +81,13 @@ def test_peers_and_then_clients_get_tls_without_a_failed_write(
         assert (schemes(lab, "clientURLs"), drive.document(lab, "status")["advice"]) == ({"https"}, [])
         drive.assert_converged(lab)
 
-        assert deploy(lab, clients="both").code == exit_codes.USAGE, "a step back needs the cluster's name"
+        step_back = deploy(lab, clients="both")
+        assert step_back.code == exit_codes.REFUSED, step_back
+        assert "--allow no-tls" in step_back.err, step_back
         assert "cannot be turned off" in deploy(lab, clients="on", peers="off").err
 
 
-def test_a_silent_connection_counts_as_plain_and_confirm_overrules(lab3, tmp_path):
+def test_a_silent_connection_counts_as_plain_and_allow_overrules(lab3, tmp_path):
     with installed_cluster(lab3, INSTALLER, tmp_path):
         adopt(lab3)
         with socket.create_connection((lab3.nodes[1].address, 2379)) as idle:
@@ -93,13 +95,14 @@ def test_a_silent_connection_counts_as_plain_and_confirm_overrules(lab3, tmp_pat
             assert refused.code == exit_codes.REFUSED, refused
             assert f"n2: http from {idle.getsockname()[0]} (silent" in refused.err, refused
             assert "n1: http" not in refused.err
-            for flags in ((), ("-y",)):
+            for flags in ((), ("-y",), ("--confirm", lab3.name)):
                 refused = drive.run(lab3, "deploy", *flags, "-o", "json")
                 error = refused.json()
                 assert refused.code == exit_codes.REFUSED
                 assert error["error_code"] == "plain-clients"
                 assert list(error["hosts"]) == ["n2"]
-            assert deploy(lab3, "--confirm", lab3.name, clients="on", peers="on").code == 0
+                assert "--allow plain-clients" in error["hint"]
+            assert deploy(lab3, "--confirm", lab3.name, "--allow", "plain-clients", clients="on").code == 0
         assert schemes(lab3, "clientURLs") == schemes(lab3, "peerURLs") == {"https"}
 
 
@@ -183,9 +186,10 @@ def test_patroni_keeps_its_primary_all_the_way_to_tls(lab3, tmp_path, record_pro
         assert refused.code == exit_codes.REFUSED, refused
         assert "`tls.clients: preferred`" in refused.err, refused
         refused = deploy(lab3, clients="preferred")
-        assert refused.code == exit_codes.USAGE, refused
+        assert refused.code == exit_codes.REFUSED, refused
         assert "its settings for https" in refused.err, refused
-        assert deploy(lab3, "--confirm", lab3.name, clients="preferred", peers="on").code == 0
+        assert "--allow locks-out" in refused.err, refused
+        assert deploy(lab3, "--confirm", lab3.name, "--allow", "locks-out", clients="preferred").code == 0
         # Patroni reads the advertised URLs again within ten times its ttl.
         postgres.until(
             lambda: deploy(lab3, clients="on").code == 0,

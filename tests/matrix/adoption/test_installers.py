@@ -109,8 +109,8 @@ def assert_every_task_works(lab, installer):
     for words in (("health",), ("check",), ("certs",), ("backup",), ("restart", "-y")):
         drive.must(lab, *words)
     drive.must(lab, "replace-node", "--name", "n2", "--confirm", lab.name)
-    drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
-    drive.must(lab, "rotate-certs", "--ca", "--confirm", lab.name)
+    drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name, *adopting.allow_v2_loss(installer))
+    drive.must(lab, "rotate-certs", "--ca", "--confirm", lab.name, *adopting.allow_unknown_clients(installer))
     adopting.edit(lab, release={"archive": releases.pattern()})
     drive.must(lab, "upgrade", "--to", NEXT_VERSION[installer.version], "--confirm", lab.name)
     assert set(invariants.running_releases(lab).values()) == {NEXT_VERSION[installer.version]}

@@ -182,13 +182,16 @@ def test_every_obstacle_is_listed_at_once_and_each_remedy_works(lab):
     execute(second, "mv /opt/etcd/v3.5.37 /opt/etcd/old; sed -i /FORCE/d /etc/etcd.env")
     execute(third, "mv /opt/etcd/v3.6.18 /opt/etcd/old")
 
-    # One last obstacle, which needs `--confirm`.
+    # One last obstacle, which needs `--allow`.
     execute(
         third,
         "sed -i '1i # This file is managed by Puppet' /etc/systemd/system/etcd.service; systemctl daemon-reload",
     )
     adopting.write_inventory(lab)
-    assert "a configuration manager may maintain" in drive.run(lab, "adopt", "-y").err
+    refused = drive.run(lab, "adopt", "--confirm", lab.name)
+    assert refused.code == exit_codes.REFUSED, refused
+    assert "a configuration manager may maintain" in refused.err, refused
+    assert "--allow other-manager" in refused.err, refused
     assert adopting.managers(lab, INSTALLER) == ["theirs"] * 3
-    drive.must(lab, "adopt", "--confirm", lab.name)
+    drive.must(lab, "adopt", "--confirm", lab.name, "--allow", "other-manager")
     assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}

@@ -59,7 +59,7 @@ def test_compact_defrag_and_move_leader_restart_nothing(k8s):
         f"for _ in 1 2 3; do {LARGE} | {CONFIG_MAPS} --json @-; {CONFIG_MAPS}/large -X DELETE; done >/dev/null",
     )
     revision = json.loads(execute(node, CONFIG_MAPS))["metadata"]["resourceVersion"]
-    run(k8s, f"compact --revision {revision} --confirm {k8s.name}")
+    run(k8s, f"compact --revision {revision} --confirm {k8s.name} --allow apiserver")
     kubelet.await_write(node)
 
     fragmented = attached.status(k8s)
@@ -112,7 +112,7 @@ def test_a_full_database_takes_writes_again(k8s):
     )
 
     assert "alarms.resolve" in drive.run(k8s, "status").out
-    run(k8s, f"alarms.resolve --confirm {k8s.name}")
+    run(k8s, f"alarms.resolve --confirm {k8s.name} --allow apiserver")
     kubelet.await_write(node)
 
 

@@ -36,7 +36,7 @@ def test_the_emptied_first_member_joins_again(k8s):
 
     # Until the old n1 is removed, the leader's messages may crash the empty member. After the removal it stays up,
     # and `status` reports that it "runs as a cluster of its own".
-    command = f"{REJOIN} --confirm {k8s.name}"
+    command = f"{REJOIN} --confirm {k8s.name} --allow serves-alone"
     attached.kill_after(k8s, "remove n1 *", command)
     until(
         lambda: "of its own" in attached.status(k8s)["members"][0]["error"], "the cluster of one", pause=3.0

@@ -62,7 +62,7 @@ def test_debug_log_from_deploy_to_destroy_has_no_secret(lab_factory, tmp_path, r
     recorder.run("backup")
     recorder.run("rotate-certs", "--passwords", *consent)
     passwords.append(clients.read(lab, n1, "web", "password"))
-    recorder.run("rotate-certs", "--ca", *consent)
+    recorder.run("rotate-certs", "--ca", *consent, "--allow", "locks-out")  # of `app`
     drive.list_only_nodes(lab, "n1", "n2")
     recorder.run("add-node", *consent)
     recorder.run("restore", "--from", "latest", *consent)

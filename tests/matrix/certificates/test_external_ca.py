@@ -169,14 +169,28 @@ def test_deploy_waits_for_an_external_ca_to_sign_through_a_folder(
     drive.must(lab, "health")
 
     issue_application_certificate(lab, authority, peer_authority, programs(NEWEST))
+    drive.edit(lab, pki="{}")
+    check_application_is_not_locked_out(lab, programs(NEWEST))
     switch_to_own_cas_and_back(lab, authority, peer_authority)
 
 
+def check_application_is_not_locked_out(lab: Lab, programs: Path) -> None:
+    """With `--confirm` alone, a CA replacement stops where the members trust both CAs, and a second run changes nothing."""
+    replace_ca = ("rotate-certs", "--ca", "--confirm", lab.name)
+    paused = drive.run(lab, *replace_ca)
+    with drive.assert_untouched(lab, but="/var/lib/etcd/member"):
+        again = drive.run(lab, *replace_ca)
+    for done in (paused, again):
+        assert done.code == exit_codes.REFUSED, done
+        drive.assert_line(done, "would lock out app")
+        assert "--allow locks-out" in done.err, done
+    assert authorities.etcdctl(programs, lab, lab.state / "app", "app", "put", "app", "2").strip() == "OK"
+
+
 def switch_to_own_cas_and_back(lab: Lab, authority: openssl.CaFiles, peer_authority: openssl.CaFiles) -> None:
-    """Replace the external CAs with our own, and back. The way back pauses for their signatures, and then continues."""
+    """Finish the move to our own CAs, and go back. The way back pauses for the signatures, and then continues."""
     external_issuers = issuers(lab)
-    drive.edit(lab, pki="{}")
-    drive.must(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name)
+    drive.must(lab, "rotate-certs", "--ca", "--confirm", lab.name, "--allow", "locks-out")  # of `app`
     assert not set(issuers(lab)) & set(external_issuers)
     drive.assert_converged(lab)
     drive.edit(lab, pki=external_pki(authority, peer_authority))
@@ -262,7 +276,7 @@ def test_encrypted_ca_keys_are_opened_only_to_sign_and_survive_a_backup(lab1: La
     away.rename(identity)
     drive.must(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
     assert not serials(served_certificates(lab)) & serials(before)
-    authorities.replace_ca(lab, "client")
+    authorities.replace_ca(lab, "client", "--allow", "locks-out")  # of `app`
     assert len(list(store.glob("ca/*/ca.key.age"))) == 2  # of the old and the new CA
     assert not list(store.glob("ca/*/*.key"))
 

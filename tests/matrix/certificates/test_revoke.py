@@ -136,14 +136,14 @@ def revoke_by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None
     assert members_accept(lab3, release, other) == {False}
     assert members_accept(lab3, release, operator) == {True}
 
-    # A serial that the store does not know needs `--confirm`.
-    revoke_unknown = ("certs.revoke", "--serial", f"serial={UNKNOWN_SERIAL}", "-y")
+    # A serial that the store does not know needs `--allow`.
+    revoke_unknown = ("certs.revoke", "--serial", f"serial={UNKNOWN_SERIAL}", "--confirm", lab3.name)
     refused = drive.run(lab3, *revoke_unknown)
-    assert refused.code == exit_codes.REFUSED, refused  # not confirmed
+    assert refused.code == exit_codes.REFUSED, refused
     drive.assert_line(refused, "unknown-serial: ", "no certificate with this serial is known")
-    drive.assert_line(refused, f"to confirm, give --confirm {lab3.name}")
+    drive.assert_line(refused, f"to confirm, give --confirm {lab3.name} --allow unknown-serial")
     before = drive.pids(lab3)
-    done = drive.must(lab3, *revoke_unknown, "--confirm", lab3.name, "--allow", "unknown-serial")
+    done = drive.must(lab3, *revoke_unknown, "--allow", "unknown-serial")
     drive.assert_line(done, "temporary certificate with the same serial")
     assert "verified on n1, n2, n3" in done.err
     assert "also includes the changes of `deploy`" not in done.out + done.err

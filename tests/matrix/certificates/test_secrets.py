@@ -60,7 +60,7 @@ def test_no_private_key_appears_in_arguments_output_or_leftover_files(
         ("certs.export", "--out", str(tmp_path / "operator")),
         ("rotate-certs", "--force", "-y"),
         ("certs.revoke", "--name", "app", *consent),
-        ("rotate-certs", "--ca", *consent),
+        ("rotate-certs", "--ca", *consent, "--allow", "locks-out"),  # of `operator`
         ("certs.backup", "--out", copy, *passphrase),
         ("certs.restore", "--from", copy, *passphrase),
     )

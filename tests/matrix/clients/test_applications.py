@@ -79,6 +79,7 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
             refused = drive.run(lab, "add-node", "-y")
             assert refused.code == exit_codes.REFUSED, refused
             assert "demotes its primary" in refused.err, refused
+            assert "--allow locks-out" in refused.err, refused
             drive.list_only_nodes(lab, "n1", "n2", "n3")
             members = lab.nodes[:3]
         else:

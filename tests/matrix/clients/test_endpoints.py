@@ -21,9 +21,7 @@ def test_the_last_old_endpoint_stays_until_the_client_is_reloaded(lab3):
     upgrade = drive.run(lab3, "upgrade", "--to", "3.7.5", "-n")
     assert upgrade.code == exit_codes.REFUSED, upgrade
     assert "has new client endpoints" in upgrade.err, upgrade
-    refused = drive.run(lab3, "deploy", "-y")
-    assert refused.code == exit_codes.USAGE, refused
-    assert "app knows no endpoint that stays" in refused.err, refused
+    drive.assert_fails(lab3, exit_codes.REFUSED, "app knows no endpoint that stays", "--allow locks-out")
 
     # Now it has a `reload`, which fails until the file exists. A second run gets no further than the first.
     clients.declare(lab3, app={"hosts": ["n1"], "reload": "test -e /run/may-reload"})

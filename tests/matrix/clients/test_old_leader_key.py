@@ -44,7 +44,7 @@ def test_undo_of_a_destroy_is_refused_and_the_advised_restore_has_no_leader_key(
     assert HARM in done.err, done
 
     (copy,) = re.findall(r"`restore --from (n\d:\S+)`", done.err)
-    drive.must(lab3, "restore", "--from", copy, *confirm)
+    drive.must(lab3, "restore", "--from", copy, *confirm, "--allow", "unverified-backup")
     assert (drive.get(first, "/app"), drive.get(first, f"{SCOPE}leader")) == ("old", "")
 
 

@@ -72,12 +72,11 @@ def test_a_single_member_gets_a_new_port_with_the_printed_commands(lab3, program
     drive.list_only_nodes(lab3, "n1")
     with patroni_pair.running_pair(lab3, programs, declared=True) as pair, pair.keeping("pg1"):
         drive.edit(lab3, ports="{client: 2479}")
-        refused = drive.run(lab3, "deploy", "-y")
-        assert refused.code == exit_codes.USAGE, refused  # not confirmed
+        refused = drive.assert_fails(lab3, exit_codes.REFUSED, "--allow locks-out")
         # The refusal names three patronictl commands, in this order. `dict.fromkeys` drops repetitions.
         pause, listing, resume = dict.fromkeys(re.findall(r"`patronictl ([^`]+)`", refused.err))
         pair.patronictl(pause)
-        drive.must(lab3, "deploy", "--confirm", lab3.name)
+        drive.must(lab3, "deploy", "--confirm", lab3.name, "--allow", "locks-out")
         for name in pair.members:
             pair.stop(name)
             pair.start(name)
@@ -94,7 +93,7 @@ def test_a_cluster_is_rebuilt_on_new_addresses_with_the_printed_commands(lab3, p
                 lab3, node.name, f"{{address: {address}, host: {node.address}, names: [{node.address}]}}"
             )
         assert "`patronictl pause --wait`" in str(drive.document(lab3, "readdress", "-n")["dangers"])
-        drive.must(lab3, "readdress", "--confirm", lab3.name)
+        drive.must(lab3, "readdress", "--confirm", lab3.name, "--allow", "locks-out")
         for name in pair.members:
             pair.stop(name)
             pair.start(name)

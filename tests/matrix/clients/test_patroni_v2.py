@@ -52,9 +52,13 @@ def test_the_primary_is_kept(lab_factory, programs, tmp_path):
             pair.until(lambda role=role: role in pair.patronictl("list"))
         pair.until(lambda: "still write" not in drive.run(lab, *upgrade, "-n").err)
 
-        assert "--confirm" in drive.run(lab, *upgrade, "-y").err
+        not_allowed = drive.run(lab, *upgrade, "--confirm", lab.name)
+        assert not_allowed.code == exit_codes.REFUSED, not_allowed
+        assert "--allow v2-keys" in not_allowed.err, not_allowed
         drive.assert_line(
-            drive.must(lab, *upgrade, "--confirm", lab.name), "is paused", "`patronictl resume`"
+            drive.must(lab, *upgrade, "--confirm", lab.name, "--allow", "v2-keys"),
+            "is paused",
+            "`patronictl resume`",
         )
         pair.patronictl("resume")
         assert set(invariants.running_releases(lab).values()) == {"3.6.18"}

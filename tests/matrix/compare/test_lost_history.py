@@ -53,6 +53,7 @@ def assert_refused(lab, error_code, *words):
     refused = drive.run(lab, *words, "--confirm", lab.name, "-o", "json")
     assert refused.code == exit_codes.REFUSED, refused
     assert refused.json().get("error_code") == error_code, refused
+    return refused.json()
 
 
 def failing_in_health(lab):
@@ -122,11 +123,8 @@ def test_the_first_start_after_a_restore_by_hand_leaves_the_empty_member_out(lab
         assert count_keys(lab3, "/key/") == [100] * 3
 
 
-def roll_back_two_disks(lab):
-    """Leave n3 stopped with 100 keys below /newer/ that n1 and n2 have lost. Those two then write 110 keys below /later/.
-
-    So their revision passes that of n3. `status` runs once before that, while it can still see that n3 is ahead.
-    """
+def lose_newer_keys(lab, *, back_up=False):
+    """Leave n3 stopped with 100 keys below /newer/ that n1 and n2 have lost."""
     saved_cluster.restore(lab)
     n1, n2, n3 = lab.nodes
     drive.must(lab, "stop", "--confirm", lab.name)
@@ -135,13 +133,23 @@ def roll_back_two_disks(lab):
     start_by_systemd(n1, n2)  # the same two as after the rollback, so that both histories get the same term
     start_by_systemd(n3)
     put_keys(n3, "/newer/", count=100)
+    if back_up:
+        drive.must(lab, "backup")
     for node in (n3, n1, n2):
         execute(node, "systemctl stop etcd")
     for node in (n1, n2):
         execute(node, "rm -r /var/lib/etcd/member; mv /var/tmp/member /var/lib/etcd/")
     start_by_systemd(n1, n2)
+
+
+def roll_back_two_disks(lab):
+    """After `lose_newer_keys`, n1 and n2 write 110 keys below /later/.
+
+    So their revision passes that of n3. `status` runs once before that, while it can still see that n3 is ahead.
+    """
+    lose_newer_keys(lab)
     assert drive.document(lab, "status")["advice_codes"] == ["newer-data"]
-    put_keys(n1, "/later/", count=110)
+    put_keys(lab.nodes[0], "/later/", count=110)
 
 
 def advised_commands(lab):
@@ -178,18 +186,31 @@ def test_newer_data_comes_back_after_the_majority_has_written_past_it(lab3):
 
 
 @pytest.mark.preinstalled
-def test_newer_data_is_given_up_only_by_an_accepted_backup_and_a_confirmed_replacement(lab3):
+def test_newer_data_is_given_up_only_by_an_accepted_backup_and_an_allowed_replacement(lab3):
     roll_back_two_disks(lab3)
     drive.must(lab3, "stop", "--confirm", lab3.name)
     assert "left out: n3" in drive.run(lab3, "start", "-y").out
     drive.must(lab3, "backup", "--accept")
 
     assert_refused(lab3, "newer-data", "start")
-    unconfirmed = drive.run(lab3, "replace-node", "--name", "n3", "-y")
-    assert unconfirmed.code == exit_codes.USAGE, unconfirmed
-    assert "100 keys that n1 lacks" in unconfirmed.err, unconfirmed
+    not_allowed = assert_refused(lab3, "gives-up-writes", "replace-node", "--name", "n3")
+    assert "100 keys that n1 lacks" in not_allowed["error"]
+    assert "--allow gives-up-writes" in not_allowed["hint"]
     assert follow(lab3) == ["replace-node --name n3"]
     assert (count_keys(lab3, "/newer/"), count_keys(lab3, "/later/")) == ([0] * 3, [110] * 3)
+
+
+@pytest.mark.preinstalled
+def test_after_a_fallen_revision_confirm_alone_does_not_start_a_diverged_member(lab3):
+    """Only `health` runs while n3 is ahead. It sees the fall, but reads no stopped member's data."""
+    lose_newer_keys(lab3, back_up=True)
+    assert drive.run(lab3, "health").code == exit_codes.FAILED
+    put_keys(lab3.nodes[0], "/later/", count=110)
+
+    with drive.assert_untouched(lab3, but="n[12]:/var/lib/etcd/member"):
+        not_allowed = assert_refused(lab3, "gives-up-writes", "start")
+    assert "any lost writes that n3 still has" in not_allowed["error"]
+    assert f"give --confirm {lab3.name} --allow gives-up-writes (" in not_allowed["hint"]
 
 
 @pytest.mark.preinstalled

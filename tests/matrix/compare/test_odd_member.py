@@ -185,7 +185,18 @@ def test_new_host_gets_no_data_from_the_odd_leader(lab_factory):
         "remove-node --name n3 -y",
     ):
         assert "the data of n1 differs" in failure_report(lab, exit_codes.REFUSED, *words.split())["error"]
-    drive.must(lab, "replace-node", "--name", "n1", "--with", "n4", "--confirm", lab.name)
+    drive.must(
+        lab,
+        "replace-node",
+        "--name",
+        "n1",
+        "--with",
+        "n4",
+        "--confirm",
+        lab.name,
+        "--allow",
+        "gives-up-writes",
+    )
     assert values(lab.nodes[1:]) == {GOOD}
 
 

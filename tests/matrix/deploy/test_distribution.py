@@ -67,7 +67,7 @@ def test_upgrade_takes_the_version_that_the_hosts_offer(lab3):
     offer_on_mirrors(lab3, download("debian13"), "3.4.23")
     drive.must(lab3, "check")
     assert "`upgrade --to 3.5.16`" in drive.must(lab3, "versions").out
-    drive.must(lab3, "upgrade", "--to", "3.5.16", "--confirm", lab3.name)
+    drive.must(lab3, "upgrade", "--to", "3.5.16", "--confirm", lab3.name, "--allow", "known-bugs")
     assert set(invariants.running_releases(lab3).values()) == {"3.5.16"}
     assert drive.get(lab3.nodes[2], "precious") == "kept"
     drive.assert_converged(lab3)

@@ -294,7 +294,7 @@ def test_backup_by_the_timer_of_a_released_version_is_restored(lab_factory, form
     assert json.loads(Path(f"{backup}.json").read_text())["format"] == 4
     drive.put(node, "precious", "later")
     folders.run_with_confirm(lab, "deploy")
-    folders.run_with_confirm(lab, "restore", "--from", str(backup))
+    folders.run_with_confirm(lab, "restore", "--from", str(backup), "--allow", "unverified-backup")
     compatibility.assert_finished(lab, "kept")
 
 

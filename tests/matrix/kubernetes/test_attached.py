@@ -61,7 +61,8 @@ def test_encrypted_secrets_come_back_and_a_retired_key_is_a_danger(lab, tmp_path
             plane.ask("DELETE", path)
     with plane.running(plane.encrypting("new")):
         Shop(plane, "default").add("secrets", "other")
-        # The backup's Secret in `cafe` is encrypted with the retired key, so `-y` is not enough.
-        refused = run(lab, f"{RESTORE} cafe -y", exit_codes.USAGE)  # not confirmed
+        # The backup's Secret in `cafe` is encrypted with the retired key, so `--confirm` is not enough.
+        refused = run(lab, f"{RESTORE} cafe --confirm {lab.name}", exit_codes.REFUSED)
+        assert "--allow unknown-encryption-key" in refused.err
         assert "warning: the key aesgcm:v1:old encrypts 1 Secret" in refused.err
         assert not plane.exists(Shop(plane, "cafe").path())

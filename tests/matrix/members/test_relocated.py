@@ -100,7 +100,7 @@ def test_all_members_go_to_the_addresses_of_the_inventory(lab: Lab) -> None:
     command = advised_command(lab, "deploy")
     assert command == ("readdress", "-y")
     assert advised_command(lab, "start") == command
-    run_advised(lab, *command, "--confirm", lab.name)
+    run_advised(lab, *command, "--confirm", lab.name, "--allow", "locks-out")  # no endpoint stays
     assert assert_members(lab, replaced) == revision
 
 

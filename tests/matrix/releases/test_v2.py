@@ -16,7 +16,7 @@ from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 
 pytestmark = pytest.mark.cluster
 
-UPGRADE = ("upgrade", "--to", "3.6.18")
+UPGRADE = ("upgrade", "--to", "3.6.18", "--allow", "v2-keys")
 # Runs etcdctl with the v2 API and the script's arguments.
 ETCDCTL_V2 = """cd /etc/etcd/pki/current; ETCDCTL_API=2 /usr/local/bin/etcdctl --endpoints=https://127.0.0.1:2379 \
 --ca-file=ca.crt --cert-file=etcdctl.crt --key-file=etcdctl.key "$@" """

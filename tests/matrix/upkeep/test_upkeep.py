@@ -164,7 +164,7 @@ def test_member_with_corrupt_data_is_found_and_replaced(upkeep: UpkeepCluster) -
     drive.assert_line(done, "`replace-node --name n3`")
     assert alarms[0] in drive.document(lab, "alarms")["alarms"]
 
-    drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
+    drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name, "--allow", "gives-up-writes")
     drive.must(lab, "alarms.resolve", "-y")
     assert {drive.get(member, "gold") for member in lab.nodes} == {PRECIOUS}
     # Move on to a new revision: for the compacted one, the old members and the new one would report different hashes.
