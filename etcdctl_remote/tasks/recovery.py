@@ -230,7 +230,7 @@ def _undo(flags: ChangeFlags, *, outdated: bool) -> None:
     from ..operations.recovery.undo import undo as operation
 
     with work_folder() as folder, hint_on_lost_host("restore --undo", choose_inventory(flags.inventory)):
-        policy = rebuild_policy("restore", outdated=outdated)
+        policy = replace(rebuild_policy("restore", outdated=outdated), undoes=True)
         undo_restore = functools.partial(operation, folder=folder)
         run_and_report(policy, undo_restore, flags, describe_success, journal_flags={"undo": True})
 

@@ -4,7 +4,7 @@
    that changes hosts is refused, except the one that wrote the note and those with `TaskPolicy.during_restore`.
 2. *Serving.* The data is in place and has had a quorum. Repairs may run again, but the run's ending is still to do: the
    verification, auth, the clients' files and Patroni (`recovery/ending.py`).
-3. *Done.* The note is kept only for an undo. An undo has the same phases up to here.
+3. *Done.* The note is kept for an undo, and says whether the run has left work. An undo has the same phases up to here.
 4. *Ended.* The run was undone or given up, so nothing is left to finish or to undo.
 
 A run begins only with all hosts, but may end without some. So the hosts that have come furthest decide, and a host
@@ -51,6 +51,7 @@ _UNDONE = re.compile("undone=([0-9a-f]{1,16})")
 _FROM = re.compile(f"from=(?P<source>{NAME.pattern}):(?P<id>[0-9a-f]{{1,16}})")
 _BACKUP = re.compile("backup=(.+)")
 _NEXT_RUN = "next-run-began"
+_WORK_LEFT = "work-left"
 
 Observe = Callable[[Mapping[str, Sequence[str]]], ClusterState]
 """Looks at all hosts, and at these paths there."""
@@ -81,6 +82,8 @@ class RestoreNote:
     """The name of the restored backup; empty if unknown."""
     next_run_began: bool = False
     """Whether a later run has begun. It replaces this note just before it changes any data."""
+    work_left: bool = False
+    """Whether the run is done, but has failed for an absent host or the like. A script may then try it again."""
 
     @property
     def switching(self) -> bool:
@@ -126,6 +129,8 @@ class RestoreNote:
             words.append("serving")
         if self.next_run_began:
             words.append(_NEXT_RUN)
+        if self.work_left:
+            words.append(_WORK_LEFT)
         return HostNote(self.stamp, tuple(words)).encode()
 
 
@@ -195,6 +200,7 @@ def _merge_notes(notes: Mapping[str, HostNote]) -> RestoreNote | None:
         serving=phase is RunPhase.SERVING,
         backup=untrusted.line(unquote(backup_word[1]), most=100) if backup_word else "",
         next_run_began=_NEXT_RUN in words,
+        work_left=phase is RunPhase.DONE and (_WORK_LEFT in words or len(furthest) < len(notes)),
     )
 
 
@@ -288,6 +294,11 @@ def advice(note: RestoreNote) -> str:
         "run `start` to end it and keep the current data (`start -n` shows which data that is). "
         f"Or {advise_rerun(note)}"
     )
+
+
+def finishing_task(cluster: ClusterSpec, note: RestoreNote) -> str:
+    """Name the task that does what is left of a run whose data is in place."""
+    return "deploy" if note.done and cluster.managed else "start"
 
 
 def advise_rerun(note: RestoreNote) -> str:

@@ -53,6 +53,8 @@ class Guards:
     """Leaves the record of this run on the hosts. Raises if they would get a CA whose key `pki.shared` lacks."""
     before_new_ca: Callable[[], None] = lambda: None
     """Raises if the key of a new CA could not be stored in `pki.shared`, for the other operators."""
+    cannot_share_store: Callable[[], bool] = lambda: False
+    """Says whether `pki.shared` has not taken the store in this run, so that the task will fail at its end."""
 
 
 @dataclass(frozen=True)

@@ -100,6 +100,8 @@ class TaskPolicy:
     """Whether the task may run while a restore is unfinished: it finishes the restore, undoes it, or only stops members."""
     ends_rebuild: bool = False
     """Whether the task runs the last steps of a restore, a recovery or an undo, its own or an unfinished one."""
+    undoes: bool = False
+    """Whether the task undoes the last restore or recovery."""
     during_adoption: bool = False
     """Whether the task may run while an adoption is unfinished: it brings members back, and knows their old units."""
     adopts: bool = False

@@ -11,7 +11,7 @@ from dataclasses import replace
 from ...engine.change import ChangeRun, Part
 from ...engine.confirmation import Operation
 from ...engine.installation.choice import installation_of
-from ...engine.rollout.restore_state import refuse_task
+from ...engine.rollout.restore_state import finishing_task, refuse_task
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
@@ -40,6 +40,9 @@ def run_with_parts(session: Session, consent: Consent, policy: TaskPolicy, opera
     refuse_task(cluster, note, policy)
     policy = with_rebuild_parts(session, policy, note)
     unfinished = note if note and not note.done and policy.ends_rebuild else None
+    with_work_left = (
+        note if note and note.work_left and policy.task == finishing_task(cluster, note) else None
+    )
     is_rebuild = policy.rebuilds or unfinished is not None
     # The changes from another operator's folder that this task would revert, because our inventory lacks them.
     reverts = inventory_check.reverted_by_task(policy, inventory_check.unseen_changes(session))
@@ -63,7 +66,7 @@ def run_with_parts(session: Session, consent: Consent, policy: TaskPolicy, opera
         yield PatroniPart(session, revives=is_rebuild or policy.task == "start")
         if policy.ends_rebuild:
             catching_up = advise_catching_up(session) if unfinished and not policy.clients else ""
-            yield ClosingPart(session, unfinished, catching_up)
+            yield ClosingPart(session, unfinished, with_work_left, catching_up)
         if policy.changes_members:
             yield MemberNotesPart()
         if not is_rebuild:  # a rebuild compares the members' hashes

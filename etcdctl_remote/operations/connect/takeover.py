@@ -15,6 +15,9 @@ def with_rebuild_parts(session: Session, policy: TaskPolicy, note: RestoreNote |
 
     With an outdated store that would revert a colleague's changes. `start` then only starts the members, and says so.
     """
+    if policy.undoes and note and note.done and note.next_run_began:
+        # This undo only removes prepared data. If it failed for a client, a script's retry would undo the run before.
+        return replace(policy, clients=None, keeps_schedule=False)
     # A task with `sets_auth`, such as `deploy`, updates all that anyway.
     if note is None or note.done or not policy.ends_rebuild or policy.sets_auth:
         return policy

@@ -5,7 +5,7 @@ A *rebuild* is a restore, a recovery or an undo. A *part* follows a task's plan;
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from ...engine.change import ChangeRun, Part
 from ...engine.installation.choice import installation_of
@@ -17,10 +17,6 @@ from ...errors import Failed, Problem
 from ...plan.step import Fact, Plan, ignore_progress
 from ...plan.steps.restore import replaces_data
 from .verify_members import verify_members
-
-DO_NOT_REPEAT = (
-    "the restore itself has finished. Do not repeat it: a second restore would lose the writes since"
-)
 
 
 def _rebuild_to_end(plan: Plan, unfinished: RestoreNote | None) -> RestoreNote | None:
@@ -76,6 +72,8 @@ class ClosingPart(Part):
     session: Session
     unfinished: RestoreNote | None
     """The run that was unfinished when this task began."""
+    with_work_left: RestoreNote | None
+    """The finished run whose remaining work this task does."""
     catch_up_advice: str
     """How to update the operator's outdated folder; empty unless the clients' part was left out for that reason."""
 
@@ -89,26 +87,36 @@ class ClosingPart(Part):
             advice = self.catch_up_advice
             why = f"auth and the clients' files may not fit the data, and {advice}. Only after that, run `start`"
             return Plan("", notes=(why,), left_out=("the clients",), incomplete=True)
-        return Plan("", (installation_of(self.session).close(note),)).as_outline()
+        return self._close(note, work_left=False)
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         note = _rebuild_to_end(plan, self.unfinished)
         if note is None:
-            self._update_returned_hosts()
+            self._update_last_run(plan)
             return Plan("")
         closing = change.forecast(self, plan)
         if closing.incomplete:
             return closing
         if change.holds_rebuild_open:
             return Plan("")
+        closing = self._close(note, work_left=self._leaves_work(plan))
         change.confirm(self, plan).execute(closing)
-        is_restore = note.task == "restore" and not note.is_undo
-        return closing.with_notes([DO_NOT_REPEAT] if is_restore and plan.incomplete else [])
+        return closing.with_notes([f"{note} has finished, and its data is in use"] if plan.incomplete else [])
 
-    def _update_returned_hosts(self) -> None:
-        """Update the hosts that missed the end of a rebuild. That needs no plan: tasks already ignore their old records."""
+    def _leaves_work(self, plan: Plan) -> bool:
+        return plan.incomplete or self.session.guards.cannot_share_store()
+
+    def _close(self, note: RestoreNote, *, work_left: bool) -> Plan:
+        stage = installation_of(self.session).close(replace(note, work_left=work_left))
+        return Plan("", (stage,)).as_outline()
+
+    def _update_last_run(self, plan: Plan) -> None:
+        """Record that no work is left, and update the hosts that missed the end. That needs no plan: only records change."""
+        steps = list(installation_of(self.session).steps_for_returned_hosts())
+        if self.with_work_left and not self._leaves_work(plan):
+            steps += self._close(self.with_work_left, work_left=False).steps
         try:
-            for step in installation_of(self.session).steps_for_returned_hosts():
+            for step in steps:
                 step.run(self.session.fleet.hosts[step.host], ignore_progress)
         except Problem as problem:
             self.session.ui.warn(problem.what)

@@ -17,7 +17,7 @@ Dangers, and what is done about them:
 - The backup may be forged. The plan and the question warn if no signature or journal proves its origin.
 - The restore may be a mistake, or be interrupted. The old data is moved aside, and `restore --undo` brings it back. A
   second run continues the first, and keeps the same old data. If the same backup already serves, the second run only
-  does the remaining steps, however late it comes.
+  does the remaining steps, however late it comes. For a run that has finished but failed, see `repeated_restore.py`.
 """
 
 from __future__ import annotations
@@ -47,6 +47,7 @@ from . import backup_checks, other_members, rebuild, resume, revisions
 from .better_copies import better_copy_notes
 from .hints import UNDO_HINT, hint_on_failure
 from .rebuild import Rebuild
+from .repeated_restore import repetition
 from .restore_certificates import new_ca_dangers, refuse_new_ca_for, restore_certificates
 from .trial_restore import trial_notes, trial_restore
 from .verify_members import edited_content
@@ -97,8 +98,8 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
         backup=backup.name,
         pause=Pause.of(session, keys_in_backup.result(), folder),
     )
-    restore_plan = plan(job, backup, trial).with_notes(better_copies.result())
-    restore_plan = restore_plan.with_dangers(new_ca_dangers(session, backup))
+    restore_plan = plan(job, backup, trial).with_dangers(new_ca_dangers(session, backup))
+    restore_plan = restore_plan.then(repetition(job, backup, revision)).with_notes(better_copies.result())
     confirm_and_execute(
         session,
         consent,

@@ -43,10 +43,15 @@ def restore_command_with_bump(
         return words
     plausible = [reported for reported in _revisions(state).values() if reported <= _highest_plausible(at)]
     highest = max(plausible, default=0)
-    min_first_revision = max(highest + MIN_REVISION_GAP, int(at.timestamp()) * REVISIONS_PER_SECOND)
+    min_first_revision = max(highest + MIN_REVISION_GAP, lowest_first_revision(at))
     if revision is None:  # with `RAISE`, each host works out the bump itself
         return (*words, f"{RAISE}{MIN_REVISION_GAP}:{min_first_revision}", "--mark-compacted")
     return (*words, f"{_BUMP}{max(MIN_REVISION_GAP, min_first_revision - revision)}", "--mark-compacted")
+
+
+def lowest_first_revision(at: datetime) -> int:
+    """Return the revision at which a restore of this time starts, unless the old revisions were about as high."""
+    return int(at.timestamp()) * REVISIONS_PER_SECOND
 
 
 def member_flags(name: str, peer_urls: str, initial_cluster: str, token: str) -> tuple[str, ...]:
@@ -89,7 +94,7 @@ def _revisions(state: ClusterState) -> dict[str, int]:
 
 
 def _highest_plausible(at: datetime) -> int:
-    return 2 * int(at.timestamp()) * REVISIONS_PER_SECOND  # twice what a restore would start at now
+    return 2 * lowest_first_revision(at)
 
 
 def first_revision(revision: int, command: tuple[str, ...]) -> int:

@@ -69,7 +69,10 @@ class Recorder:
     def recording_session(self) -> Session:
         """Return the session that records its changes."""
         guards = replace(
-            self._session.guards, record_change=self.before_steps, before_new_ca=self.before_new_ca
+            self._session.guards,
+            record_change=self.before_steps,
+            before_new_ca=self.before_new_ca,
+            cannot_share_store=lambda: bool(self._share_failure),
         )
         return replace(self._session, guards=guards)
 

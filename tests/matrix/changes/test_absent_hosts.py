@@ -146,16 +146,20 @@ def test_a_restore_is_finished_although_the_host_of_a_client_is_down(lab_factory
     done = drive.run(lab, *RESTORE, "--confirm", lab.name)
     assert done.code == exit_codes.FAILED, done
     drive.assert_line(done, "when that is fixed, run `deploy`")
-    drive.assert_line(done, "has finished", "a second restore would lose the writes since")
+    drive.assert_line(done, "has finished, and its data is in use")
     assert "restore-unfinished" not in advice_codes(lab)
 
     faults.power_on(host)
+    assert "repeats-restore" not in drive.must(lab, *RESTORE, "-n").out  # nothing was written since
     drive.put(n1, "since", "yes")
+    retried = drive.run(lab, *RESTORE, "--confirm", lab.name)
+    assert retried.code == exit_codes.REFUSED, retried
+    drive.assert_line(retried, "run `deploy", "--allow repeats-restore")
     drive.deploy(lab)
     login = ":".join(clients.read(lab, host, "web", name) for name in ("username", "password"))
     assert execute(n1, 'etcdctl.sh --user "$1" put /app/a 1', login).strip() == "OK"
     assert drive.get(n1, "since") == "yes"
-    run_with_confirm(lab, *RESTORE)
+    drive.must(lab, *RESTORE, "--confirm", lab.name)
     assert drive.get(n1, "since") == ""
 
 

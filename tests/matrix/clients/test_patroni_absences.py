@@ -45,7 +45,7 @@ def test_patroni_is_resumed_although_the_host_of_another_client_is_down(lab_fact
         with pair.keeping("pg1", running=False):
             done = drive.run(lab, *RESTORE, "--confirm", lab.name)
         assert done.code == exit_codes.FAILED, done
-        drive.assert_line(done, "has finished", "a second restore would lose the writes since")
+        drive.assert_line(done, "has finished, and its data is in use")
         assert not recorded_pauses(lab)
 
         faults.power_on(host)

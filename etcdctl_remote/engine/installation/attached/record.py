@@ -55,6 +55,7 @@ class RestoreRun:
     serving: bool = False  # the new data is in place, and only the final steps remain
     backup: Message = ""
     next_run_began: bool = False  # a later run has begun, but has changed no data yet
+    work_left: bool = False  # releases before 0.8.0 ignore this key
 
 
 @dataclass(frozen=True)
@@ -91,6 +92,7 @@ class Restores:
             serving=run.serving,
             backup=run.backup,
             next_run_began=run.next_run_began,
+            work_left=self.unfinished is None and (run.work_left or bool(self.returned_hosts)),
         )
         if run.undoes:
             return replace(note, undo_cluster_id=run.ids[-1])
@@ -118,6 +120,7 @@ class Restores:
             serving=note.serving,
             backup=note.backup,
             next_run_began=note.next_run_began,
+            work_left=note.work_left,
         )
         if note.undo_cluster_id:
             return replace(run, task="restore --undo", source=note.aside, undoes=note.stamp)

@@ -72,7 +72,7 @@ def test_restore_notes_are_parsed_and_invalid_notes_ignored(deployment: Deployme
     # One host's `done` is enough.
     machines["n2"].paths[path] = PathState("file", text=f"{UNFINISHED.stamp} recover done\n")
     note = read_note(deployment.cluster, observe_notes(deployment))
-    assert note == replace(UNFINISHED, done=True, task="recover")
+    assert note == replace(UNFINISHED, done=True, task="recover", work_left=True)  # some hosts missed the end
     assert str(note).startswith("the recovery that started on 2026-11-21")
 
     # No stamp, an impossible date, no text.

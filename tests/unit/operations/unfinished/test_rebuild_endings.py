@@ -222,20 +222,6 @@ def test_a_host_that_missed_the_end_of_an_undo_is_one_member_to_replace(terminal
 
 
 @pytest.mark.slow
-def test_a_restore_without_the_host_of_a_client_is_finished_and_can_be_run_again(terminal):
-    terminal.world.take_away("app1")
-    first = terminal.run(restore_old_passwords(terminal))
-    assert first.code == exit_codes.FAILED
-    assert "run `deploy" in first.err
-    assert "a second restore would lose the writes since" in first.err
-    assert terminal.must("status -o json").json()["advice_codes"] == []
-    terminal.world.bring_back("app1")
-    terminal.world.write("since")
-    terminal.must(restore_old_passwords(terminal))
-    assert "since" not in terminal.world.acknowledged
-
-
-@pytest.mark.slow
 def test_status_says_at_each_step_of_a_change_of_passwords_that_the_old_one_works(terminal):
     *moments, finished = terminal.kill_points("rotate-certs --passwords")
     for moment in (*moments, finished):
