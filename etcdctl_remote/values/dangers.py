@@ -34,7 +34,9 @@ class Circumstance(StrEnum):
     """Harm that comes from the state of the cluster, its clients or its backups. `--allow` takes these codes."""
 
     APISERVER = "apiserver"
+    BREAKS_OBJECTS = "breaks-objects"
     DELETES_DEPENDENTS = "deletes-dependents"
+    DELETES_DISK = "deletes-disk"
     EXISTING_USER = "existing-user"
     GIVES_UP_WRITES = "gives-up-writes"
     KNOWN_BUGS = "known-bugs"

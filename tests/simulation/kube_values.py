@@ -28,6 +28,7 @@ _NUMBERS = {
         "clusterIP": 3,
         "volumeName": 3,
         "claimRef": 4,
+        "persistentVolumeReclaimPolicy": 5,
         "healthCheckNodePort": 12,
         "clusterIPs": 18,
     },

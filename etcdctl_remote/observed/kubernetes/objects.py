@@ -53,6 +53,8 @@ class KubeObject:
     """Of a claim, the key of its volume. Of a volume, the key of its claim."""
     claim_uid: bytes = b""
     """Of a volume: the UID of its claim, unless it is only reserved for that name."""
+    retained: bool = False
+    """Of a volume: whether its disk outlives its claim."""
     unfinished: bool = False
     """Of a Job: whether it has neither completed nor failed."""
     failures: tuple[bytes, ...] = ()
@@ -144,7 +146,8 @@ def _volume(volume: KubeObject, body: Fields) -> KubeObject:
     fields = ((2, "namespace"), (3, "name"), (4, "uid"))
     namespace, name, uid = (body.text(_SPEC, (4, "claimRef"), field) for field in fields)
     claim = volume.place.key_of(places.CLAIMS, name, namespace)
-    return replace(volume, bound_to=claim, claim_uid=uid) if name else volume
+    retained = body.text(_SPEC, (5, "persistentVolumeReclaimPolicy")) == b"Retain"
+    return replace(volume, bound_to=claim, claim_uid=uid, retained=retained) if name else volume
 
 
 def _job(job: KubeObject, body: Fields) -> KubeObject:

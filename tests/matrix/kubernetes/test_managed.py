@@ -143,8 +143,10 @@ def test_the_whole_registry_comes_back_with_warnings(lab, plane):
     until(lambda: not plane.exists(f"{VOLUMES}/old-data"), "the volume is gone")
 
     output = run(lab, "restore --from latest --prefix /registry/persistentvolumes/ -n")
-    assert "warning: the PersistentVolume old-data will have no claim" in output
-    output = run(lab, "restore --from latest --prefix /registry/ -y")
+    assert "warning: the PersistentVolume old-data will have no claim, but its disk is retained" in output
+    output = run(lab, "restore --from latest --prefix /registry/ -y", exit_codes.REFUSED)
+    assert "--allow lets-in" in output
+    output = run(lab, f"restore --from latest --prefix /registry/ --confirm {lab.name} --allow lets-in")
     assert "even if they were revoked: ClusterRoleBinding/revoked" in output
     assert shop.identities() == before
     assert plane.ask("GET", f"{VOLUMES}/old-data")["status"]["phase"] == "Bound"

@@ -1,4 +1,4 @@
-"""Warn of the side effects of writing objects: on access, Jobs, volumes and encryption.
+"""Judge the side effects of writing objects: on access, Jobs, volumes and encryption.
 
 A claim's `bound_to` is the key of its volume, and a volume's that of its claim. An `opaque` object's metadata cannot be
 read, as when it is encrypted. `writes` are the objects that the restore writes; `live` reads those in the cluster.
@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
 
 from ....observed.kubernetes import places
 from ....observed.kubernetes.live import LiveObjects
 from ....observed.kubernetes.objects import KubeObject, Objects
-from ....plan.step import LossNote
+from ....plan.step import LossNote, Plan
 from ....values import untrusted
 from ....values.dangers import Circumstance, Danger
 from .naming import Naming, by_kind
@@ -24,21 +25,65 @@ _BINDINGS = (b"rolebindings", b"clusterrolebindings")
 _WARNED_OF = (places.NAMESPACES, places.SERVICES, places.CLAIMS, places.VOLUMES, places.JOBS)
 
 
-def warnings(writes: Objects, doomed: Objects, live: LiveObjects, naming: Naming) -> Iterator[str]:
-    """List the plan's notes on these writes. All role bindings are named, however many they are.
+@dataclass(frozen=True)
+class Writes:
+    """The objects that a restore writes, and those that it leaves without owners."""
 
-    `doomed` objects lose all their owners. The garbage collector deletes a written one at once, a live one at any time.
-    """
-    if bindings := sorted(naming.word(obj) for obj in writes.values() if obj.place.resource in _BINDINGS):
-        yield LossNote(
-            f"these bindings grant their roles again, even if they were revoked: {', '.join(bindings)}"
+    objects: Objects
+    orphans: Objects
+    """The written ones whose owners are gone. The garbage collector deletes them at once."""
+    disowned: Objects
+    """The live ones that lose all their owners. It may delete them at any time."""
+    foreign: bool
+    """Whether another cluster may have written the values."""
+
+
+def judge(writes: Writes, live: LiveObjects, naming: Naming) -> Plan:
+    """Return the notes and dangers of these writes. They are the same for `--namespace`, `--prefix` and `--key`."""
+    objects = writes.objects
+    unfinished = (obj for obj in objects.values() if obj.unfinished)
+    notes: list[str] = [
+        *as_warnings(f"{naming.the(job)} was unfinished, and will run again" for job in unfinished),
+        *as_warnings(_claims_without_volume(objects, live, naming)),
+    ]
+    if unchecked := [obj for obj in objects.values() if obj.opaque and obj.place.resource in _WARNED_OF]:
+        notes.append(
+            f"these are encrypted or unreadable, so the plan cannot warn of them: {by_kind(unchecked)}"
         )
-    unfinished = (obj for obj in writes.values() if obj.unfinished)
-    yield from as_warnings(f"{naming.the(job)} was unfinished, and will run again" for job in unfinished)
-    yield from as_warnings(_claims_without_volume(writes, live, naming))
-    yield from as_warnings(_volumes_without_claim(writes, doomed, live, naming))
-    if unchecked := [obj for obj in writes.values() if obj.opaque and obj.place.resource in _WARNED_OF]:
-        yield f"these are encrypted or unreadable, so the plan cannot warn of them: {by_kind(unchecked)}"
+    plan = (
+        _bindings(objects, live, naming)
+        .then(Plan("", notes=tuple(notes)))
+        .then(_volumes(writes, live, naming))
+    )
+    plan = plan.with_dangers(_unknown_encryption(objects, live, foreign=writes.foreign))
+    return plan.with_dangers(_lost_dependents(writes.disowned, naming))
+
+
+def _bindings(writes: Objects, live: LiveObjects, naming: Naming) -> Plan:
+    """Name all role bindings. One that comes back with its namespace is no danger: any other was revoked on its own."""
+    bindings = [obj for obj in writes.values() if obj.place.resource in _BINDINGS]
+    if not bindings:
+        return Plan("")
+    names = ", ".join(sorted(map(naming.word, bindings)))
+    sentence = f"these bindings grant their roles again, even if they were revoked: {names}"
+    is_cluster_wide = any(not obj.place.namespace for obj in bindings)
+    if is_cluster_wide or live.get({obj.place.namespace_key for obj in bindings}):
+        return Plan("").with_dangers([Danger(Circumstance.LETS_IN, sentence)])
+    return Plan("", notes=(LossNote(sentence),))
+
+
+def _volumes(writes: Writes, live: LiveObjects, naming: Naming) -> Plan:
+    """Name the volumes that are left without a claim. That is a danger unless their disks are retained."""
+    harmless = []
+    harmful = []
+    for volume in _volumes_without_claim(writes.objects, {**writes.orphans, **writes.disowned}, live):
+        fate = "may lose its claim" if volume.bound_to in writes.disowned else "will have no claim"
+        if volume.retained:
+            harmless.append(f"{naming.the(volume)} {fate}, but its disk is retained")
+        else:
+            harmful.append(f"{naming.the(volume)} {fate}, and Kubernetes then deletes its disk")
+    dangers = (Danger(Circumstance.DELETES_DISK, line) for line in as_warnings(harmful))
+    return Plan("", notes=tuple(as_warnings(harmless))).with_dangers(dangers)
 
 
 def as_warnings(sentences: Iterable[str]) -> Iterator[LossNote]:
@@ -90,10 +135,8 @@ def kept_claim_warnings(kept: Objects, present: Objects, live: LiveObjects, nami
         )
 
 
-def _volumes_without_claim(
-    writes: Objects, doomed: Objects, live: LiveObjects, naming: Naming
-) -> Iterator[str]:
-    """Warn of volumes that will have no claim: written ones, and those whose claim is overwritten or doomed."""
+def _volumes_without_claim(writes: Objects, doomed: Objects, live: LiveObjects) -> Iterator[KubeObject]:
+    """Find the volumes that will have no claim: written ones, and those whose claim is overwritten or doomed."""
     written_claims = (key for key, obj in writes.items() if obj.place.resource == places.CLAIMS)
     vanishing_claims = _bound_objects((*live.get(written_claims).values(), *doomed.values()), places.CLAIMS)
     their_volumes = after_writes(writes, live, (claim.bound_to for claim in vanishing_claims))
@@ -104,9 +147,7 @@ def _volumes_without_claim(
     for volume in volumes:
         claim = claims.get(volume.bound_to)
         if claim is None or not _is_bound(volume, claim):
-            is_disowned = volume.bound_to in doomed and volume.bound_to not in writes
-            fate = "may lose its claim" if is_disowned else "will have no claim"
-            yield f"{naming.the(volume)} {fate}: with the reclaim policy Delete, its disk is deleted"
+            yield volume
 
 
 def _without_doomed(objects: Objects, writes: Objects, doomed: Objects, live: LiveObjects) -> Objects:
@@ -134,7 +175,7 @@ def _volume_name(claim: KubeObject) -> str:
     return untrusted.key(claim.bound_to.rpartition(b"/")[2])
 
 
-def lost_dependents(disowned: Objects, naming: Naming) -> Iterator[Danger]:
+def _lost_dependents(disowned: Objects, naming: Naming) -> Iterator[Danger]:
     """Warn of objects whose owners get other UIDs. The garbage collector does not notice that at once."""
     if disowned:
         is_one = len(disowned) == 1
@@ -149,7 +190,7 @@ def lost_dependents(disowned: Objects, naming: Naming) -> Iterator[Danger]:
         )
 
 
-def unknown_encryption(writes: Objects, live: LiveObjects, *, foreign: bool) -> Iterator[Danger]:
+def _unknown_encryption(writes: Objects, live: LiveObjects, *, foreign: bool) -> Iterator[Danger]:
     """Warn of values encrypted differently from all live ones of their resource. Only the API server knows its keys.
 
     If the values may be `foreign`, a key's name proves nothing: kubespray calls every cluster's key `key`.

@@ -27,6 +27,8 @@ class KubeObstacle:
     objects: tuple[KubeObject, ...]
     cause: str
     remedy: str
+    harms_others: bool = True
+    """Whether writing them anyway would break objects that work now."""
 
 
 def after_writes(writes: Objects, live: LiveObjects, keys: Iterable[bytes]) -> Objects:
@@ -62,7 +64,9 @@ def missing_definitions(writes: Objects, live: LiveObjects) -> Iterator[KubeObst
     for (key, version), objects in sorted(by_definition.items()):
         name = f"the CustomResourceDefinition {untrusted.key(key.rpartition(b'/')[2])}"
         if key not in definitions:
-            yield KubeObstacle(tuple(objects), f"{name} is gone", "install that definition first")
+            yield KubeObstacle(
+                tuple(objects), f"{name} is gone", "install that definition first", harms_others=False
+            )
         elif version and not definitions[key].opaque and version not in definitions[key].versions:
             cause = f"{name} no longer has the version {untrusted.key(version)}"
             yield KubeObstacle(tuple(objects), cause, "add that version to the definition first")

@@ -1,8 +1,8 @@
 """Judge the objects that a restore would write.
 
-Keys are chosen in two ways, with the same checks. `--namespace` promises a working namespace, so it refuses, or leaves
-objects out. `--prefix` and `--key` promise exactly the chosen keys, so they only warn. An *orphan* is an object to write
-whose owners are gone. A *disowned* one is live, and loses its owners because the restore changes their UIDs.
+Keys are chosen in two ways, and `effects.judge` gives both their dangers. `--namespace` promises a working namespace, so it
+refuses, or leaves out what would not work. `--prefix` and `--key` promise exactly the chosen keys. An *orphan* is an object
+to write whose owners are gone. A *disowned* one is live, and loses its owners because the restore changes their UIDs.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from ....observed.kubernetes.objects import Objects
 from ....plan.step import Fact, LossNote, Plan
 from ....values import untrusted
 from ....values.codes import Coded
+from ....values.dangers import Circumstance, Danger
 from ....values.quantities import join_words, pluralize
 from ..key_source import KeyRequest
 from . import effects, obstacles
@@ -34,16 +35,12 @@ def review_keys(
     if not writes:
         return Plan("")
     naming = Naming()
-    blocked = _obstacles(writes, live, naming)
     orphans = obstacles.orphans(writes, former, live)
     disowned = obstacles.find_disowned(overwrites, writes, live)
     notes = [
         Fact(f"objects of Kubernetes: {by_kind(writes.values())}"),
         ANNOUNCEMENT,
         *effects.as_warnings(_namespace_warnings(writes, live)),
-        *effects.as_warnings(f"{naming.listed(obstacle.objects)}: {obstacle.cause}" for obstacle in blocked),
-        *effects.warnings(writes, {**orphans, **disowned}, live, naming),
-        *map(LossNote, effects.unknown_encryption(writes, live, foreign=foreign)),
     ]
     deleted_again = {
         "they were being deleted": [obj for obj in writes.values() if obj.deleting],
@@ -54,7 +51,21 @@ def review_keys(
         for cause, objects in deleted_again.items()
         if objects
     )
-    return Plan("", notes=tuple(notes)).with_dangers(effects.lost_dependents(disowned, naming))
+    plan = Plan("", notes=tuple(notes)).then(_written_anyway(_obstacles(writes, live, naming), naming))
+    return plan.then(effects.judge(effects.Writes(writes, orphans, disowned, foreign), live, naming))
+
+
+def _written_anyway(blocked: Collection[KubeObstacle], naming: Naming) -> Plan:
+    """Name the objects that `--namespace` would leave out. Those that would break others are a danger."""
+
+    def lines(*, harmful: bool) -> Iterator[LossNote]:
+        chosen = (obstacle for obstacle in blocked if obstacle.harms_others is harmful)
+        return effects.as_warnings(
+            f"{naming.listed(each.objects)}: {each.cause}; {each.remedy}" for each in chosen
+        )
+
+    dangers = (Danger(Circumstance.BREAKS_OBJECTS, line) for line in lines(harmful=True))
+    return Plan("", notes=tuple(lines(harmful=False))).with_dangers(dangers)
 
 
 def _namespace_warnings(writes: Objects, live: LiveObjects) -> Iterator[str]:
@@ -97,7 +108,6 @@ class NamespaceReview:
             *self._counts(chosen, missing),
             *self._kept_notes(differ),
             *self._left_out_notes(blocked, orphans),
-            *effects.warnings(chosen, disowned, self.live, naming),
         )
         plan = Plan(
             self._title(len(chosen)),
@@ -106,9 +116,8 @@ class NamespaceReview:
             incomplete=bool(left_out),
             if_empty="the notes say which objects were left out" if orphans else "no object is missing",
         )
-        unreadable = effects.unknown_encryption(chosen, self.live, foreign=self.request.may_be_foreign)
-        dangers = (*unreadable, *effects.lost_dependents(disowned, naming))
-        return chosen, plan.with_dangers(dangers)
+        writes = effects.Writes(chosen, orphans={}, disowned=disowned, foreign=self.request.may_be_foreign)
+        return chosen, plan.then(effects.judge(writes, self.live, naming))
 
     def _refuse_orphaned(self, missing_orphans: Objects) -> None:
         for obj in missing_orphans.values():

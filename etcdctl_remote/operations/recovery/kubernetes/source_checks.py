@@ -17,7 +17,7 @@ from ....observed.kubernetes.live import LiveObjects
 from ....observed.kubernetes.objects import Objects, read_objects
 from ....observed.kubernetes.places import NAMESPACE_FOLDERS, NamespaceKeys
 from ....observed.state import ClusterState
-from ....plan.step import LossNote, Plan
+from ....plan.step import Plan
 from ....values import untrusted
 from ....values.dangers import Danger, Purpose
 from ....values.quantities import join_words, pluralize
@@ -51,15 +51,13 @@ def find_origin(request: KeyRequest, former: FormerKeys, live: LiveObjects) -> O
 
 
 def check_same_cluster(request: KeyRequest, origin: ObjectOrigin) -> Plan:
-    """Warn of a backup of another Kubernetes cluster. With `--namespace`, refuse it unless `--foreign` is given."""
+    """Refuse a backup of another Kubernetes cluster. With `--foreign`, return that as a danger."""
     backup = request.source
     if origin is not ObjectOrigin.OTHER_CLUSTER or not isinstance(backup, FetchedBackup):
         return Plan("")
     message = (
         f"{backup.name} is a backup of another Kubernetes cluster: its namespace kube-system has another UID"
     )
-    if not isinstance(request.wanted, NamespaceKeys):
-        return Plan("", notes=(LossNote(message),))
     if not backup.foreign:
         hint = (
             "choose another backup from `backup.list`, or use the inventory of that cluster. Add `--foreign` if you "

@@ -158,7 +158,9 @@ def test_an_overwrite_that_orphans_objects_is_a_danger(kube, selection, shown_na
     shared = Stored("ConfigMap", "b", owners=(new, WEB))
     kube.etcd.put(new, claim, volume, of_claim, shared)
 
-    plan = kube.restore(backup, selection, overwrite=True, confirm="demo", allow="deletes-dependents")
+    plan = kube.restore(
+        backup, selection, overwrite=True, confirm="demo", allow="deletes-dependents deletes-disk"
+    )
 
     (danger,) = (each for each in plan.dangers if each.code == "deletes-dependents")
     assert danger.startswith("1 ConfigMap, 1 PersistentVolumeClaim will lose their owners")

@@ -1,4 +1,4 @@
-"""`restore --prefix` writes all the chosen keys, and warns where `--namespace` would refuse or leave out.
+"""`restore --prefix` writes all the chosen keys, and has the dangers of `--namespace`.
 
 `kube` is a simulated Kubernetes on a simulated etcd. `kube.start` writes objects and returns a backup, and `kube.restore`
 restores a prefix. A `Stored` object is by default in the namespace `shop`. `BASE` is that namespace with its default
@@ -8,10 +8,12 @@ created again, and so has another UID. `losses` lists a plan's warnings.
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from etcdctl_remote.console.run.plans import losses
-from etcdctl_remote.errors import Failed
+from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.operations.recovery.kubernetes.effects import MAX_WARNINGS
 from tests.simulation.kube_values import Stored, claim_and_volume, definition, service
 from tests.unit.operations.recovery.kubernetes.namespaces import (
@@ -40,7 +42,7 @@ def test_a_whole_registry_comes_back_with_claims_before_their_volumes(kube):
     assert [str(step) for step in plan.steps] == [f"create {len(gone)} keys"]
 
 
-def test_every_finding_is_a_warning_and_no_key_is_left_out(kube):
+def test_every_finding_is_shown_and_no_key_is_left_out(kube):
     # The backup has a claim without its volume, and a volume without its claim.
     claim, missing_volume = claim_and_volume("lost")
     missing_claim, volume = claim_and_volume("released")
@@ -57,26 +59,63 @@ def test_every_finding_is_a_warning_and_no_key_is_left_out(kube):
     kube.etcd.put(
         KUBE_SYSTEM.but(life="new"), SHOP.but(deleting=True), service("new", ip="10.96.0.9", namespace="bank")
     )
-    plan = kube.restore(backup, b"/registry/", dry_run=True)
+    with pytest.raises(Refused, match="another Kubernetes cluster"):
+        kube.restore(backup, b"/registry/", confirm="demo")
+    plan = kube.restore(replace(backup, foreign=True), b"/registry/", dry_run=True)
     assert {each.key for each in plan.steps[0].keys} == {each.key for each in gone}
-    assert plan.dangers == ()
+    codes = ["breaks-objects", "lets-in", "deletes-disk", "unknown-encryption-key", "foreign-backup"]
+    assert [danger.code for danger in plan.dangers] == codes
     assert not plan.incomplete
     expected = [
         "the namespace shop is terminating",
         "the namespace nowhere does not exist",
-        "Service/shop/web: the Service bank/new has the address 10.96.0.9 now",
-        "Widget/shop/w: the CustomResourceDefinition widgets.example.com is gone",
-        "ClusterRoleBinding/root",
-        "the Job shop/migrate was unfinished",
-        "the PersistentVolumeClaim shop/lost will be Lost",
-        "the PersistentVolume disk-released will have no claim",
-        "the key aesgcm:v1:old",
         "they were being deleted: Namespace/going",
         "their owners are gone: ConfigMap/shop/a",
+        "Widget/shop/w: the CustomResourceDefinition widgets.example.com is gone",
+        "the Job shop/migrate was unfinished",
+        "the PersistentVolumeClaim shop/lost will be Lost",
+        "Service/shop/web: the Service bank/new has the address 10.96.0.9 now",
+        "ClusterRoleBinding/root",
+        "the PersistentVolume disk-released will have no claim",
+        "the key aesgcm:v1:old",
         "another Kubernetes cluster",
     ]
     for words, line in zip(expected, losses(plan), strict=True):
         assert words in line
+
+
+@pytest.mark.parametrize("wanted", ["shop", b"/registry/secrets/"])
+def test_a_script_must_allow_secrets_that_the_api_server_may_not_decrypt(kube, wanted):
+    secret = Stored("Secret", "db", encrypted="old")
+    backup = kube.start(*OUTSIDE, *BASE, secret)
+    kube.etcd.delete(secret)
+    kube.etcd.put(Stored("Secret", "other", encrypted="new"))
+    with pytest.raises(Refused, match="--allow unknown-encryption-key"):
+        kube.restore(backup, wanted, confirm="demo")
+    assert kube.etcd.transactions == []
+    kube.restore(backup, wanted, confirm="demo", allow="unknown-encryption-key")
+    assert secret.key in kube.contents()
+
+
+@pytest.mark.parametrize("wanted", ["shop", b"/registry/"])
+def test_a_binding_is_a_danger_unless_it_was_deleted_with_its_namespace(kube, wanted):
+    binding = Stored("RoleBinding", "ann")
+    backup = kube.start(*OUTSIDE, *BASE, binding)
+    kube.etcd.delete(binding)
+    assert [danger.code for danger in kube.restore(backup, wanted, dry_run=True).dangers] == ["lets-in"]
+    kube.delete_namespace()
+    assert kube.restore(backup, wanted, dry_run=True).dangers == ()
+
+
+@pytest.mark.parametrize(("policy", "codes"), [("Delete", ["deletes-disk"]), ("Retain", [])])
+def test_a_volume_without_its_claim_is_a_danger_unless_its_disk_is_retained(kube, policy, codes):
+    claim, volume = claim_and_volume("data")
+    volume = volume.but(body={"spec": {**volume.body["spec"], "persistentVolumeReclaimPolicy": policy}})
+    backup = kube.start(*OUTSIDE, *BASE, claim, volume)
+    kube.etcd.delete(claim, volume)
+    plan = kube.restore(backup, b"/registry/persistentvolumes/", dry_run=True)
+    assert [danger.code for danger in plan.dangers] == codes
+    assert losses(plan)[0].startswith("the PersistentVolume disk-data will have no claim")
 
 
 def test_keys_that_a_terminating_namespace_loses_again_fail_the_task(kube):
@@ -159,6 +198,6 @@ def test_many_warnings_of_one_kind_are_counted_but_every_binding_is_named(kube):
     many = [Stored(kind, f"n{number}") for kind in ("Job", "RoleBinding") for number in range(150)]
     backup = kube.start(*BASE, *many)
     kube.etcd.delete(*many)
-    bindings, *jobs = losses(kube.restore(backup, b"/registry/", dry_run=True))
+    *jobs, bindings = losses(kube.restore(backup, b"/registry/", dry_run=True))
     assert (bindings.count("RoleBinding/"), len(jobs)) == (150, MAX_WARNINGS)
     assert jobs[-1].endswith(f"(and {150 - MAX_WARNINGS} more of this kind)")
