@@ -43,7 +43,7 @@ from ...plan.quorum_gate import Risk
 from ...plan.step import LossNote, Plan, Stage
 from ...plan.steps.data import ASIDE
 from ...plan.steps.recover import Unreadable
-from ...values.dangers import Danger, Purpose
+from ...values.dangers import Circumstance, Danger, Purpose
 from ..backups.surviving_logs import Survivor, furthest, keep_agreeing_logs, read_logs
 from ..patroni import old_keys
 from ..patroni.old_keys import OldKeys
@@ -51,9 +51,7 @@ from ..patroni.rebuild_pause import Pause, changed_leaders, stale_leaders
 from . import other_members, rebuild, resume, revisions
 from .hints import hint_on_failure
 from .rebuild import Rebuild
-from .undo_renames import NO_DATA_CHANGED, SameData, undo_by_renames
-
-_FROM_BACKUP = "find a backup from that time with `backup.list`, then run `restore --from BACKUP`"
+from .undo_renames import FROM_BACKUP, NO_DATA_CHANGED, SameData, undo_by_renames
 
 
 def undo(session: Session, consent: Consent, folder: Path) -> Plan:
@@ -96,13 +94,13 @@ def _rebuild_old_data(
     fall_back_to_renames = partial(_fall_back_to_renames, consent, job, pause)
     if not (revisions.can_raise(job.cluster.version) or _old_data_needs_edits(job, pause)):
         return fall_back_to_renames(why="")
-    other_members.refuse_running(job.installation, job.state)
     logs = read_logs(session, old_state)
     _refuse_unread(job.cluster, old_state, logs)
     try:
         logs = keep_agreeing_logs(session, old_state, logs)
     except Refused as disputed:  # each member gets its own data back
         return fall_back_to_renames(why=disputed.what)
+    other_members.refuse_running(job.installation, job.state)  # last, because it advises removing a member
 
     job = replace(job, installation=job.installation.with_release(job.state, dry_run=consent.dry_run))
     undo_plan = plan(job, old_state, furthest(logs))
@@ -237,16 +235,21 @@ def _switch(job: Rebuild) -> tuple[Stage, ...]:
 
 
 def _fall_back_to_renames(consent: Consent, job: Rebuild, pause: Pause, why: str) -> Plan:
-    """Move the old data back unchanged. `why` says why it could not be rebuilt; empty if that was not tried.
+    """Move the old data back unchanged. `why` says why it could not be rebuilt; empty if that was not tried."""
+    return undo_by_renames(job.installation.session, consent, why, partial(_check_old_keys, job, pause, why))
 
-    Refused if the cluster would not work with the unchanged data, or if Patroni might change its primary.
+
+def _check_old_keys(job: Rebuild, pause: Pause, why: str) -> Plan:
+    """Return the notes and dangers of the unchanged data.
+
+    Refused if the cluster would not work with it, or if Patroni is seen to change its primary.
     """
     session = job.installation.session
     if outdated := _why_outdated(job, pause.old):
         raise Refused(
             f"the previous data could not be rebuilt: {why}. It cannot be moved back as it is, because "
             f"{outdated}; nothing was changed",
-            f"fix that, then run the task again. Or {_FROM_BACKUP}",
+            f"fix that, then run the task again. Or {FROM_BACKUP}",
         )
     present_scopes = pause.read_again() or pause.present_scopes
     harm = [f"{scope} may promote a replica" for scope in present_scopes.values() if scope.members]
@@ -260,8 +263,8 @@ def _fall_back_to_renames(consent: Consent, job: Rebuild, pause: Pause, why: str
             "fix that. Or stop Patroni on all hosts, and let etcd run until Patroni's keys have expired. Then run the "
             "task again",
         )
-    notes = (*pause.old.notes(with_patroni=True), *stale_leaders(pause.old))
-    return undo_by_renames(session, consent, why, notes)
+    dangers = (Danger(Circumstance.STALE_LEADER, line) for line in stale_leaders(pause.old))
+    return Plan("", notes=tuple(pause.old.notes(with_patroni=True))).with_dangers(dangers)
 
 
 def _why_outdated(job: Rebuild, old: OldKeys) -> str:
@@ -297,7 +300,7 @@ def _read_old_data(session: Session, old_state: ClusterState, note: RestoreNote)
             "no database from before the restore could be downloaded and read, so it is unknown whether the members "
             "would start with it; nothing was changed",
             "check that etcd's user can read member/snap/db in these directories, and that it fits into "
-            f"{spool_dir()} on this computer. If it is damaged, {_FROM_BACKUP}",
+            f"{spool_dir()} on this computer. If it is damaged, {FROM_BACKUP}",
             data_dirs,
         )
     return old
@@ -310,7 +313,7 @@ def _refuse_newer(cluster: ClusterSpec, state: ClusterState, note: RestoreNote, 
     line = f"3.{old.cluster.minor}"  # a release line, such as "3.6"
     ready_for_upgrade = not note.switching and state.serving.keys() == state.hosts.keys()
     if line not in versions.minor_versions():
-        fix = _FROM_BACKUP
+        fix = FROM_BACKUP
     elif ready_for_upgrade or not allows(cluster, "upgrade"):
         fix = f"{wording_of(cluster).say(Remedy.UPGRADE, version=versions.newest(line))} first"
     else:
@@ -347,7 +350,7 @@ def _copy_newest_data(
     except Unreadable as problem:
         other_logs = {name: log for name, log in logs.items() if name != best.node}
         if len(other_logs) < quorum(len(job.cluster.nodes)):
-            problem.hint = _FROM_BACKUP
+            problem.hint = FROM_BACKUP
             raise
         session.ui.tell(f"{problem.message}; using the data of {furthest(other_logs).node} instead")
         _copy_newest_data(session, job, old_state, other_logs)

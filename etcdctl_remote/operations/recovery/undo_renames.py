@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
@@ -29,9 +29,10 @@ from ...plan.steps.restore import Places, PutBack
 from ...values.dangers import Circumstance, Danger, Purpose
 from ..backups.host_copies import read_moved_folders, recency
 from ..deploy.start_stop import plan_whole_start
-from . import rebuild, revisions
+from . import other_members, rebuild, revisions
 
 _UNDONE = "-undone"
+FROM_BACKUP = "find a backup from that time with `backup.list`, then run `restore --from BACKUP`"
 REVISIONS_GO_BACK = Danger(Circumstance.REVISIONS_GO_BACK, f"revisions go back: {revisions.RESTART}")
 
 
@@ -44,10 +45,16 @@ class SameData(str):
 NO_DATA_CHANGED = SameData("that run had not changed any data yet")
 
 
-def undo_by_renames(session: Session, consent: Consent, why: str, notes: Sequence[str] = ()) -> Plan:
-    """Put the old directories back and start their members. `why` says what failed, if a rebuild was tried first."""
+def undo_by_renames(
+    session: Session, consent: Consent, why: str, check_old_keys: Callable[[], Plan] = lambda: Plan("")
+) -> Plan:
+    """Put the old directories back and start their members. `why` says what failed, if a rebuild was tried first.
+
+    The refusals that nothing can mend come first: the advice of the others, such as to remove a member, must not be in vain.
+    """
     installation, state = installation_of(session).for_rebuild()
-    undo_plan = plan(installation, state, datetime.now(UTC)).with_notes(notes)
+    undo_plan = plan(installation, state, datetime.now(UTC)).then(check_old_keys())
+    other_members.refuse_running(installation, state)
     if why:
         note = f"the previous data could not be rebuilt, so it is moved back as it is: {why}"
         undo_plan = replace(undo_plan, title=f"{undo_plan.title} by renaming directories")
@@ -163,17 +170,13 @@ def _refuse_without_old_data(
         staying = [] if note.switching else list(state.hosts)  # finished: no host has its old data
     if not staying:
         return
-    names = ", ".join(staying)
-    if 2 * len(staying) < len(state.hosts):  # only a minority
-        fix = (
-            f"take {names} out of the inventory and run `restore --undo`. Then put {names} back in, and run "
-            "`replace-node --name NODE` for each"
-        )
-    else:
-        fix = "find a backup from that time with `backup.list`, then run `restore --from BACKUP`"
+    folders = (f"`restore --from {name}:{note.aside}`" for name, old in moved_aside.items() if old.had_data)
+    fix = FROM_BACKUP
+    if commands := " or ".join(folders):
+        fix = f"run {commands}, which gives all members the previous data of that host. Or {FROM_BACKUP}"
     raise Refused(
-        f"there is no data from before the last restore of {cluster.name} on {names}, which would stay in the restored "
-        "cluster; nothing was changed",
+        f"there is no data from before the last restore of {cluster.name} on {', '.join(staying)}, which would stay in "
+        "the restored cluster; nothing was changed",
         fix,
     )
 

@@ -156,6 +156,21 @@ def test_undo_does_not_spread_the_odd_members_old_data(lab):
     assert_repaired(lab)
 
 
+def test_an_undo_after_a_replacement_advises_the_old_data_of_one_member(lab):
+    """The old data of n1 and n2 differs, and n3 has lost its own."""
+    damage(lab.node("n2"))
+    drive.must(lab, "stop", "--confirm", lab.name)
+    drive.must(lab, "recover", "--node", "n1", "--confirm", lab.name)
+    execute(lab.node("n3"), "systemctl stop etcd && rm -r /var/lib/etcd/*")
+    drive.must(lab, "replace-node", "--name", "n3", "--confirm", lab.name)
+    drive.put(lab.node("n1"), "since", "yes")
+    refused = failure_report(lab, exit_codes.REFUSED, "restore", "--undo", "--confirm", lab.name)
+    from_n1, *_ = commands(refused["hint"])
+    run_advised(lab, from_n1)
+    assert drive.get(lab.node("n3"), "since") == ""
+    assert_repaired(lab)
+
+
 def test_recover_does_not_choose_between_survivors_that_differ(lab_factory):
     lab = lab_factory(nodes=4)
     drive.deploy(lab)

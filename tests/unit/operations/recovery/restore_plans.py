@@ -155,3 +155,11 @@ def restored_world(desired: DesiredState) -> SnapshotWorld:
     run(observe_and_plan(desired, world), world)
     world.write("third")
     return world
+
+
+def without_old_data(world: SnapshotWorld, *names: str) -> SnapshotWorld:
+    """Delete the old data on these hosts, as happens to free space or when a member is replaced."""
+    for name in names:
+        for path in [path for path in world.machines[name].paths if "moved-aside" in path]:
+            del world.machines[name].paths[path]
+    return world

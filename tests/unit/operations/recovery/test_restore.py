@@ -50,6 +50,7 @@ from tests.unit.operations.recovery.restore_plans import (
     rebuild_job,
     restored_world,
     run_undo,
+    without_old_data,
     world_with_backup,
 )
 
@@ -208,14 +209,6 @@ def test_half_finished_restore_is_refused_until_every_host_is_switched(tmp_path:
     refuse_half_swapped(ours(desired, world), observe_for_restore(desired, world))
 
 
-def without_old_data(world: SnapshotWorld, *names: str) -> SnapshotWorld:
-    """Delete the old data on these hosts, as happens to free space or when a member is replaced."""
-    for name in names:
-        for path in [path for path in world.machines[name].paths if "moved-aside" in path]:
-            del world.machines[name].paths[path]
-    return world
-
-
 @pytest.mark.parametrize(
     "noted",
     [
@@ -245,7 +238,7 @@ def test_undo_by_renames_is_refused_if_a_host_has_no_earlier_data(tmp_path: Path
     for each in (world, without_old_data(world_in_use(), "n3")):
         with pytest.raises(Refused, match="no data from before the last restore of demo on n3") as caught:
             undo_renames.plan(ours(desired, each), observe_for_restore(desired, each), LATER)
-        assert "take n3 out of the inventory" in caught.value.hint
+        assert caught.value.hint.startswith(f"run `restore --from n1:moved-aside.{AT:%Y%m%dT%H%M%S}` or")
 
     # A majority has no earlier data.
     with pytest.raises(Refused, match="last restore of demo on n2, n3") as caught:

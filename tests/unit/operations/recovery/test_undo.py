@@ -10,6 +10,7 @@ run and how far it has come.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -44,6 +45,7 @@ from tests.unit.operations.recovery.restore_plans import (
     plan_restore,
     survivor,
     survivor_logs,
+    without_old_data,
 )
 
 
@@ -240,6 +242,22 @@ def test_undo_falls_back_to_renames_if_the_data_cannot_be_rebuilt(
     reason_without_host = problem.message.partition(": ")[2]
     assert reason_without_host in rename_notes
     assert "restart every client that watches keys" in deployment.messages[-1]
+
+
+def test_an_undo_that_cannot_work_advises_the_old_data_and_not_to_remove_a_member(tmp_path, monkeypatch):
+    """The old data of n1 and n2 differs, so it could only be renamed back. But n3 was replaced, and has none."""
+    deployment, world = restored_deployment(tmp_path, monkeypatch)
+    without_old_data(world, "n3")
+
+    def refuse(*_):
+        raise Refused("a refusal that only leads to the next")
+
+    monkeypatch.setattr(undo, "keep_agreeing_logs", refuse)
+    monkeypatch.setattr(undo.other_members, "refuse_running", refuse)
+    with pytest.raises(Refused, match="no data from before the last restore of demo on n3") as caught:
+        undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
+    assert re.findall(r"`restore --from (\w+):moved-aside", caught.value.hint) == ["n1", "n2"]
+    assert "inventory" not in caught.value.hint
 
 
 @pytest.mark.parametrize("with_patroni", [False, True])
