@@ -102,6 +102,7 @@ def restore(
 
 
 def _restore(flags: ChangeFlags, source: str, *, foreign: bool, outdated: bool, unshared: bool) -> None:
+    from ..operations.backups.fetch import LATEST
     from ..operations.backups.fetch_from_host import local_snapshot
     from ..operations.recovery.hints import hint_on_lost_host
     from ..operations.recovery.restore import restore as operation
@@ -110,9 +111,8 @@ def _restore(flags: ChangeFlags, source: str, *, foreign: bool, outdated: bool, 
         chosen = _choose_and_accept(flags, source, folder, foreign=foreign)
 
         def restore_cluster(session: Session, consent: Consent) -> Plan:
-            return operation(
-                session, consent, local_snapshot(session, chosen, dry_run=consent.dry_run), folder
-            )
+            backup = local_snapshot(session, chosen, dry_run=consent.dry_run)
+            return operation(session, consent, backup, folder, named=source != LATEST)
 
         policy = rebuild_policy("restore", outdated=outdated, backup=chosen.record)
         policy = replace(policy, unshared=unshared)

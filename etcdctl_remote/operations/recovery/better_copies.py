@@ -10,10 +10,22 @@ from dataclasses import replace
 
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
-from ...observed.data.copies import AFTER_LOSS, CopyRanking, DataCopy, is_provably_newer, rank, written_at
+from ...errors import Refused, mark_unchanged
+from ...observed.data.copies import (
+    AFTER_LOSS,
+    CopyKind,
+    CopyRanking,
+    DataCopy,
+    is_provably_newer,
+    rank,
+    written_at,
+)
 from ...observed.diagnosis.best_copy import command_for, describe
+from ...observed.diagnosis.data_loss import quorum_has_data
 from ...observed.state import ClusterState
-from ...plan.step import LossNote
+from ...plan.step import LossNote, Plan
+from ...values.codes import Coded
+from ...values.dangers import Circumstance, Danger
 from ...values.quantities import pluralize
 from ..backups.backup_copies import copy_of_backup, list_backups
 from ..backups.copy_survey import CopySurvey
@@ -23,10 +35,13 @@ from ..backups.newer_data import detect_newer_members
 from ..backups.surviving_logs import read_logs
 
 
-def better_copy_notes(session: Session, state: ClusterState, backup: FetchedBackup) -> list[LossNote]:
-    """Compare all copies with the backup. A backup without a manifest is not compared, because its history is unknown."""
+def better_copies(session: Session, state: ClusterState, backup: FetchedBackup, *, named: bool) -> Plan:
+    """Compare all copies with the backup. A backup without a manifest is not compared, because its history is unknown.
+
+    After a loss of data, `latest` stands for the best copy. So a better one is a danger then, unless the backup is `named`.
+    """
     if backup.manifest is None:
-        return []
+        return Plan("")
     session = replace(session, ui=replace(session.ui, password=None))  # never prompt for a password here
     choice = DataChoice(session, state, detect_newer_members(session, state))
     if choice.ahead:  # some members have writes that the serving ones have lost
@@ -36,7 +51,30 @@ def better_copy_notes(session: Session, state: ClusterState, backup: FetchedBack
     else:
         with work_folder() as folder:
             ranking = CopySurvey(session, state, read_logs(session, state, tell=False), folder).ranking
-    return list(compare_with(copy_of_backup(backup.manifest), ranking))
+    chosen = copy_of_backup(backup.manifest)
+    notes = Plan("", notes=tuple(compare_with(chosen, ranking)))
+    if named or state.has_quorum or quorum_has_data(session.cluster, state):
+        return notes
+    best = ranking.best
+    return notes.then(passing_over(best, chosen)) if best and _is_better(best, chosen) else notes
+
+
+def _is_better(best: DataCopy, chosen: DataCopy) -> bool:
+    """Whether the best copy has later writes. Data that was moved aside, or began after a loss, is not wanted back."""
+    if best.kind is CopyKind.MOVED_ASIDE or best.history_label == AFTER_LOSS:
+        return False
+    if best.cluster_id == chosen.cluster_id:
+        return is_provably_newer(best, chosen)
+    return written_at(best) > written_at(chosen)
+
+
+def passing_over(better: DataCopy, chosen: DataCopy) -> Plan:
+    """Return the danger of a rebuild from `chosen`, although another copy has writes that it lacks."""
+    danger = Danger(
+        Circumstance.GIVES_UP_WRITES, f"{describe(better)} has writes that {describe(chosen)} lacks"
+    )
+    objection = mark_unchanged(Refused(Coded(danger.code, danger), f"run {command_for(better)}"))
+    return Plan("").with_dangers([danger]).with_objection(objection)
 
 
 def compare_with(chosen: DataCopy, ranking: CopyRanking) -> Iterator[LossNote]:

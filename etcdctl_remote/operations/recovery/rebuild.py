@@ -315,7 +315,8 @@ def lost_undo_notes(job: Rebuild) -> Iterator[LossNote]:
     """Warn that the last finished restore or recovery can no longer be undone after this one."""
     if former := _former_run(job):
         yield LossNote(
-            f"the data from before {former} stays in {former.aside}, but no undo reaches it any more"
+            f"the data from before {former} stays in {former.aside}, but no undo reaches it any more: "
+            f"`restore --from NODE:{former.aside}` does"
         )
 
 

@@ -4,7 +4,7 @@ Dangers, and what is done about them:
 
 - The quorum may not be lost, or only for a while. Then the task is refused, and the message names the right task.
 - The chosen member may be behind. All copies of the data are ranked and shown (`observed/data/copies.py`). If a backup is
-  newer than every member, the task is refused unless the operator names a member.
+  newer than every member, the task is refused. With `--node`, a newer copy is a danger.
 - The best member may be damaged. Then it is salvaged: see `from_damaged.py`.
 - The survivors may hold different data. Then the operator must choose with `--node`.
 - The cluster may be split. Then the operator must choose too, and the other sides are saved as backups.
@@ -29,11 +29,11 @@ from ...engine.rollout.restore_state import SALVAGED, RestoreNote
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Problem
-from ...observed.data.copies import CopyRanking, DataCopy
-from ...observed.diagnosis.best_copy import cluster_size, command_for, describe, start_is_enough
+from ...observed.data.copies import CopyRanking, DataCopy, members_by_log
+from ...observed.diagnosis.best_copy import cluster_size, start_is_enough
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState
-from ...plan.step import LossNote, Plan
+from ...plan.step import Plan
 from ..backups.best_member import agreeing_log, choose_member, newer_backup, refuse_older
 from ..backups.copy_survey import CopySurvey
 from ..backups.damaged_members import SalvageRequest
@@ -44,6 +44,7 @@ from ..backups.surviving_logs import Survivor, read_logs, require_log
 from ..patroni import old_keys
 from ..patroni.rebuild_pause import Pause
 from . import other_members, resume, revisions
+from .better_copies import passing_over
 from .from_damaged import recover_salvaged, salvage_for_rebuild
 from .from_survivor import SNAPSHOT, Choice, copy_and_switch, log_notes, loss_note, plan
 from .lost_quorum import refuse_quorum, refuse_startable
@@ -83,11 +84,11 @@ def recover(
     other_members.refuse_running(installation, state)
     request = SalvageRequest("recover --salvage" if salvage else "recover", node, partial, consent.dry_run)
     best = choose_member(survey, request)
-    copies = _compare_with_backups(survey.ranking, best, named=bool(node or partial))
+    copies = _compare_copies(survey.ranking, best, named=bool(node or partial))
     if salvage or best.damaged:
         job, member = salvage_for_rebuild(installation, survey, best, request)
         revision = member.result.proof.content.revision  # exact only now, so compare again
-        copies = _compare_with_backups(survey.ranking, best, revision, named=bool(node or partial))
+        copies = _compare_copies(survey.ranking, best, revision, named=bool(node or partial))
         return recover_salvaged(session, consent, replace(job, interrupted_run=interrupted), member, copies)
 
     choice = _choose_survivor(survey, best, named=bool(node))
@@ -120,24 +121,31 @@ def _source_to_advise(survey: CopySurvey) -> str:
     if not state.unreachable and len(state.up_but_not_serving) == len(state.hosts):
         try:
             best = choose_member(survey, SalvageRequest("recover", node="", partial=False, dry_run=True))
-            _compare_with_backups(survey.ranking, best, named=False)  # refuses if a backup is newer
+            _compare_copies(survey.ranking, best, named=False)  # refuses if a backup is newer
             return "" if best.damaged else agreeing_log(survey, best).node
         except Problem as problem:
             survey.session.ui.warn(f"no member's data is clearly the best: {problem}")
     return ""
 
 
-def _compare_with_backups(
+def _compare_copies(
     ranking: CopyRanking, member: DataCopy, revision: int | None = None, *, named: bool
 ) -> Plan:
-    """Return the part of the plan that lists all copies. Refuse if a backup is newer, unless the member was `named`."""
+    """Return the part of the plan that lists all copies. A newer one is a refusal, or a danger if the member was `named`."""
     backup = newer_backup(ranking, member, revision)
     if not named:
         refuse_older(ranking, member, backup)
-    if not backup:
-        return Plan("", copies=ranking)
-    note = LossNote(f"{describe(backup)} is newer: to use it, run {command_for(backup)}")
-    return Plan("", notes=(note,), copies=ranking)
+    better = backup or (_newer_member(ranking, member) if named else None)
+    return replace(passing_over(better, member) if better else Plan(""), copies=ranking)
+
+
+def _newer_member(ranking: CopyRanking, member: DataCopy) -> DataCopy | None:
+    """Return the member whose log continues that of `member` with writes. A longer log may have only elections."""
+    for copy in members_by_log(ranking.history_of(member)):
+        has_more_writes = member.revision is not None and copy.proven_revision > member.revision
+        if copy.usable and copy.position > member.position and has_more_writes:
+            return copy
+    return None
 
 
 def _agrees_with_source(node: str, note: RestoreNote) -> bool:

@@ -24,6 +24,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 
 from ...backups.drill import DrillResult
@@ -44,7 +45,7 @@ from ..backups.fetch_from_host import ChosenBackup, HostCopy
 from ..patroni import old_keys
 from ..patroni.rebuild_pause import Pause
 from . import backup_checks, other_members, rebuild, resume, revisions
-from .better_copies import better_copy_notes
+from .better_copies import better_copies
 from .hints import UNDO_HINT, hint_on_failure
 from .rebuild import Rebuild
 from .repeated_restore import repetition
@@ -63,8 +64,10 @@ def accept(cluster: ClusterSpec, backup: ChosenBackup, consent: Consent) -> str:
     return restore_certificates(cluster, backup, no_time_limit)
 
 
-def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: Path) -> Plan:
-    """Replace the data of every member with the backup."""
+def restore(
+    session: Session, consent: Consent, backup: FetchedBackup, folder: Path, *, named: bool = True
+) -> Plan:
+    """Replace the data of every member with the backup. It is `named` unless the operator asked for `latest`."""
     backup_checks.refuse_other_cluster(require_addresses(session.cluster), backup)
     installation, state = installation_of(session).for_rebuild(moving=True)  # the hosts may be new ones
     cluster = installation.cluster
@@ -81,7 +84,7 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
     installation = installation.with_release(state, dry_run=consent.dry_run)
     trial_site = DrillSite(session, state, cluster.version)
     keys_in_backup = start_in_background(old_keys.read_from_file, backup.path)
-    better_copies = start_in_background(better_copy_notes, session, state, backup)
+    other_copies = start_in_background(partial(better_copies, session, state, backup, named=named))
     trial = trial_restore(trial_site, backup, dry_run=consent.dry_run)
     content = trial.content if trial else backup.content
     revision = content.revision if content else None
@@ -99,7 +102,7 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup, folder: P
         pause=Pause.of(session, keys_in_backup.result(), folder),
     )
     restore_plan = plan(job, backup, trial).with_dangers(new_ca_dangers(session, backup))
-    restore_plan = restore_plan.then(repetition(job, backup, revision)).with_notes(better_copies.result())
+    restore_plan = restore_plan.then(repetition(job, backup, revision)).then(other_copies.result())
     confirm_and_execute(
         session,
         consent,

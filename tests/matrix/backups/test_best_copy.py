@@ -123,6 +123,8 @@ def test_the_advice_names_the_timers_backup_if_it_is_the_newest(lab_factory):
     assert f"`restore --from {newest}`" in drive.run(lab, "start", "-y").err
     # A new cluster is at revision 1, and ten keys were written.
     assert f"{newest} (revision 11) is newer" in drive.must(lab, "restore", "--from", "latest", "-n").out
+    refused = drive.run(lab, "restore", "--from", "latest", "--confirm", lab.name, "-o", "json")
+    assert (refused.code, refused.json()["error_code"]) == (exit_codes.REFUSED, "gives-up-writes")
     status, command = status_and_command(lab)
     assert (best_copy(status), command) == (newest, f"restore --from {newest}")
     assert run_and_confirm(lab, *command.split()).code == 0

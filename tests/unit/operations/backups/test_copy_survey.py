@@ -20,6 +20,7 @@ from etcdctl_remote.engine.session.cache import work_folder
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.backups import without_quorum
 from etcdctl_remote.operations.backups.damaged_members import SalvageRequest
+from etcdctl_remote.operations.recovery.better_copies import better_copies
 from etcdctl_remote.plan.journal_entries import StrayData
 from tests.simulation.damaged_cluster import OTHER_DIRECTORY, WRITES, Fate
 from tests.simulation.disasters import WITHOUT_QUORUM, new_disaster_operator
@@ -50,7 +51,34 @@ def test_recover_takes_data_that_is_older_than_a_backup_only_from_a_named_member
     operator.apply_fates(STALE, EMPTIED, EMPTIED)
     with pytest.raises(Refused, match="is newer than the data of every member"):
         operator.recover()
-    assert f"is newer: to use it, run `restore --from {backup}`" in str(operator.recover("n1").notes)
+    with pytest.raises(Refused, match=f"run `restore --from {backup}`.*--allow gives-up-writes"):
+        operator.recover("n1")
+    replace(operator, allow="gives-up-writes").recover("n1")
+    assert operator.world.holds() == [list(WRITES[: STALE.writes])] * 3
+
+
+def test_a_script_must_allow_the_recovery_from_a_member_that_is_behind_another(operator):
+    operator.apply_fates(STALE, CURRENT, EMPTIED)
+    with pytest.raises(Refused, match=r"run `recover --node n2`.*--allow gives-up-writes"):
+        operator.recover("n1")
+
+
+@pytest.mark.parametrize(
+    ("fates", "is_danger"),
+    [
+        pytest.param((CURRENT, EMPTIED, EMPTIED), True, id="a survivor is newer"),
+        pytest.param((EMPTIED, EMPTIED, EMPTIED), False, id="nothing is left"),
+        pytest.param((CURRENT, CURRENT, CURRENT), False, id="a stopped cluster goes back"),
+    ],
+)
+def test_latest_is_a_danger_after_a_loss_if_a_better_copy_is_left(operator, fates, is_danger):
+    backup = operator.backups[operator.back_up(writes=3)]
+    operator.apply_fates(*fates)
+    session = operator.session()
+    state = session.observe()
+    assert better_copies(session, state, backup, named=True).dangers == ()
+    dangers = better_copies(session, state, backup, named=False).dangers
+    assert [danger.code for danger in dangers] == ["gives-up-writes"] * is_danger
 
 
 def test_recover_does_not_prefer_a_member_that_it_cannot_examine_to_a_later_backup(operator, monkeypatch):

@@ -15,8 +15,13 @@ from dataclasses import dataclass, field, replace
 
 import pytest
 
+from etcdctl_remote.console.terminal.ask import TerminalAsker
 from etcdctl_remote.desired.host.identity import cluster_id, member_id
+from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.clients.deliver import GRANT, UNREAD_USERS
+from etcdctl_remote.operations.recovery import restore as restore_module
+from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.tasks import recovery
 from tests import exit_codes
 from tests.simulation.absences import assert_ends_well_without
 from tests.simulation.accounts import accounts_in
@@ -30,6 +35,7 @@ from tests.simulation.endings import (
 )
 from tests.simulation.membership import CHANGES, MemberEntry, MembershipWorld
 from tests.simulation.site import SiteWorld
+from tests.unit.backups.manifests import manifest
 
 
 @dataclass
@@ -219,6 +225,102 @@ def test_a_host_that_missed_the_end_of_an_undo_is_one_member_to_replace(terminal
     moments = [moment for moment in rebuild.kill_points if "after n2: move" in moment.title]
     assert_ends_well_without("n3", rebuild, moments)
     assert "$ replace-node --name n3" in "\n".join(terminal.transcript)
+
+
+@pytest.fixture
+def script(terminal, monkeypatch):
+    """Return a function that runs a command as a script does: with `--confirm`, and without a terminal."""
+
+    def run(line):
+        with monkeypatch.context() as patch:
+            patch.setattr(TerminalAsker, "present", False)
+            return terminal.run(f"{line} --confirm demo")
+
+    return run
+
+
+def fail_for_a_client(terminal, script, line):
+    """Run a command that exits 1 because a client's host is away. Then the key `since` is written."""
+    terminal.world.take_away("app1")
+    assert script(line).code == exit_codes.FAILED, terminal.transcript[-1]
+    terminal.world.write("since")
+
+
+@pytest.mark.slow
+def test_a_restore_that_failed_for_a_client_is_not_repeated_until_deploy_has_run(terminal, script):
+    fresh_checkout = terminal.save().folder
+    restore = restore_old_passwords(terminal)
+    fail_for_a_client(terminal, script, restore)
+    assert terminal.must("status -o json").json()["advice_codes"] == []
+    assert script("deploy").code == exit_codes.FAILED
+    assert script(restore).code == exit_codes.REFUSED
+
+    terminal.world.bring_back("app1")
+    terminal.return_to(replace(terminal.save(), folder=fresh_checkout))
+    retried = script(f"{restore} -o json")
+    assert (retried.code, retried.json()["error_code"]) == (exit_codes.REFUSED, "repeats-restore")
+    assert "run `deploy" in retried.err
+    assert script("deploy").code == 0
+    assert "since" in terminal.world.acknowledged
+    assert script(restore).code == 0
+    assert "since" not in terminal.world.acknowledged
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "line", ["restore --from before-auth", "restore --from old-passwords --allow repeats-restore", UNDO]
+)
+def test_a_restore_that_failed_for_a_client_does_not_block_a_deliberate_one(terminal, script, line):
+    fail_for_a_client(terminal, script, restore_old_passwords(terminal))
+    terminal.world.bring_back("app1")
+    assert script(line).code == 0, terminal.transcript[-1]
+    assert "since" not in terminal.world.acknowledged
+
+
+@pytest.mark.slow
+def test_a_retry_that_takes_a_newer_backup_is_a_repetition_too(terminal, script, monkeypatch, tmp_path):
+    moments = terminal.kill_points(restore_old_passwords(terminal))
+    terminal.return_to([moment for moment in moments if moment.title.endswith("data is in place")][-1])
+    # Cron takes a backup of the restored data, which `latest` then means.
+    (restored_id,) = terminal.world.observe().cluster_ids
+    newer = FetchedBackup(tmp_path / "old-passwords", "newer", replace(manifest(), cluster_id=restored_id))
+    monkeypatch.setattr(recovery, "choose_backup", lambda *_, **__: newer)
+    monkeypatch.setattr(restore_module, "better_copies", lambda *_, **__: Plan(""))
+    terminal.world.write("since")
+    retried = script("restore --from latest")
+    assert retried.code == exit_codes.REFUSED, terminal.transcript[-1]
+    assert "run `start" in retried.err
+
+
+@pytest.mark.slow
+def test_a_restore_whose_end_only_one_host_has_recorded_is_not_repeated(terminal, script):
+    restore = restore_old_passwords(terminal)
+    moments = terminal.kill_points(restore)
+    ends = (moment for moment in moments if moment.title.endswith("that the task has finished"))
+    terminal.return_to(next(moment for moment in ends if moment.title.startswith("after")))
+    terminal.world.write("since")
+    assert script(restore).code == exit_codes.REFUSED
+    assert script("deploy").code == 0
+    assert script(restore).code == 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("prepare", [undo, recover])
+def test_the_retry_of_an_undo_or_a_recovery_keeps_newer_writes(terminal, script, prepare):
+    line = prepare(terminal)
+    fail_for_a_client(terminal, script, line)
+    assert script(line).code == exit_codes.REFUSED
+    assert "since" in terminal.world.acknowledged
+
+
+@pytest.mark.slow
+def test_the_undo_of_a_preparation_does_not_fail_for_a_client(terminal, script):
+    """A script would try again, and so undo the restore before."""
+    terminal.must(restore_before_auth(terminal))
+    moments = terminal.kill_points(restore_old_passwords(terminal))
+    terminal.return_to(next(moment for moment in moments if "restore the snapshot" in moment.title))
+    terminal.world.take_away("app1")
+    assert script(UNDO).code == 0, terminal.transcript[-1]
 
 
 @pytest.mark.slow
