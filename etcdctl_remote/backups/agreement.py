@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from ..values.untrusted import line
@@ -10,6 +10,8 @@ from .manifest_fields import MESSAGE_LENGTH, Message, NodeName
 
 NEVER_TRUE = "The cluster never had this state"
 """A phrase that `Agreement.why` has if only part of the data was salvaged. Stored manifests rely on it: never change it."""
+NO_QUORUM = "there was no quorum"
+"""How `Agreement.why` begins if a member's files were saved. Stored manifests have it: never change it."""
 
 
 class Confirmation(StrEnum):
@@ -48,6 +50,12 @@ class Agreement:
         """Whether the missing quorum is the only doubt: most compared members agree, and it is no partial salvage."""
         is_shared = len(self.members) > len(self.others)
         return self.verdict is Confirmation.UNCONFIRMED and is_shared and NEVER_TRUE not in self.why
+
+    def of_side(self) -> Agreement:
+        """Give the true reason for a side of a split: its members may well have had a quorum."""
+        return replace(
+            self, why=self.why.replace(NO_QUORUM, "a recovery saved it from another side of a split")
+        )
 
     def document(self) -> dict[str, object]:
         """Return JSON values that read back unchanged."""

@@ -17,6 +17,7 @@ from pathlib import Path
 from ..errors import Damaged, Failed, Problem, Refused, Unreachable
 from ..remote.fleet import Fleet
 from .manifest import MAX_MANIFEST_BYTES, PKI, STAMP, SUFFIX, Manifest, NoManifest, name_of
+from .marks import Marks, find_marks
 from .provenance import Provenance
 from .store import BackupStore, at_most
 
@@ -36,12 +37,14 @@ class Listing:
     """Files that are named like backups, and why they do not count."""
     doubts: Mapping[str, str] = field(default_factory=dict)
     """The backups whose origin is not proven, and why."""
+    marks: Marks = field(default_factory=dict)
 
 
 def read_listing(store: BackupStore, cluster: str, provenance: Provenance | None = None) -> Listing:
     """List a store's backups of a cluster; Failed or Unreachable if it does not respond."""
     provenance = provenance or Provenance()
-    files = _manifests_by_backup(store.sizes(), cluster)
+    sizes = store.sizes()
+    files = _manifests_by_backup(sizes, cluster)
     backups = {name: name for name in files}
     threads = Fleet({})  # without hosts it is only a thread pool; `spread` returns each result or error
     answers = threads.spread(backups, lambda name: read_best_manifest(store, name, files[name], provenance))
@@ -57,7 +60,7 @@ def read_listing(store: BackupStore, cluster: str, provenance: Provenance | None
             manifests.append(answer)
     manifests.sort(key=lambda manifest: (manifest.taken_at, manifest.name), reverse=True)
     doubts = {manifest.name: why for manifest in manifests if (why := provenance.doubt(manifest))}
-    return Listing(tuple(manifests), files, unknown, doubts)
+    return Listing(tuple(manifests), files, unknown, doubts, find_marks(sizes, files))
 
 
 def read_backwards(store: BackupStore, cluster: str, provenance: Provenance) -> Iterator[Manifest]:

@@ -24,8 +24,10 @@ class Loss:
 
 
 def recent_losses(newest_first: Sequence[Manifest], now: datetime) -> Iterator[Loss]:
-    """Yield the losses of the last `LOSS_DAYS`, the newest first. Skip backups without a count or with a failed drill."""
-    comparable = (backup for backup in newest_first if backup.key_count and not backup.failed)
+    """Yield the losses of the last `LOSS_DAYS`, the newest first. Skip sides, and backups without a sound count."""
+    comparable = (
+        backup for backup in newest_first if backup.key_count and not (backup.failed or backup.is_side)
+    )
     for after, before in pairwise(comparable):
         if is_recent(after, now) and (_revision_fell(before, after) or describe_fewer_keys(before, after)):
             yield Loss(before, after)

@@ -24,7 +24,7 @@ from ..desired.inventory.model import Version
 from ..desired.inventory.value_checks import NAME
 from ..errors import Failed
 from ..values.untrusted import RELEASE, SHA256, line, number
-from .agreement import Agreement
+from .agreement import Agreement, Confirmation
 from .manifest_fields import (
     MESSAGE_LENGTH,
     Count,
@@ -129,7 +129,7 @@ class Manifest:
     drills: tuple[Annotated[Drill, with_keys("said")], ...] = ()
     """Oldest first."""
     seconds: Seconds = 0.0
-    """How long it took to save the snapshot and to compare the members."""
+    """How long it took to save the snapshot and to compare the members. It must stay 0 for a side: see `is_side`."""
     pki: str = ""
     """The encrypted file beside the backup that has the certificates and keys of the cluster; empty if there is none."""
     pki_sha256: Annotated[str, full_match(f"|{SHA256.pattern}")] = ""  # the leading "|" allows ""
@@ -161,11 +161,22 @@ class Manifest:
         return bool(self.drills) and self.drills[-1].ok
 
     @property
+    def is_side(self) -> bool:
+        """Whether `recover` saved it from a side that it gave up. In every release, `backup` records its `seconds`."""
+        is_unconfirmed = self.agreement is not None and self.agreement.verdict is Confirmation.UNCONFIRMED
+        return is_unconfirmed and not self.seconds
+
+    @property
+    def shown_agreement(self) -> Agreement | None:
+        """The agreement, with the true reason for a side. Releases up to 0.7.0 stored that there was no quorum."""
+        return self.agreement.of_side() if self.agreement and self.is_side else self.agreement
+
+    @property
     def objection(self) -> str:
         """Why the backup may not hold the cluster's true data, even if its drill passed; empty if there is no reason."""
         if self.fell_from:
             return f"it was taken after the cluster's revision had fallen from {self.fell_from}"
-        return self.agreement.objection if self.agreement else ""
+        return self.shown_agreement.objection if self.shown_agreement else ""
 
     @property
     def counts(self) -> bool:

@@ -5,7 +5,7 @@ the cluster was rebuilt with another id in that period, one is kept for each id.
 drill (test restore), and nothing suggests that its data is not the cluster's true data.
 
 A backup dated in the future is always kept, and does not count for any period. The backups on both sides of a recent loss
-of data stay too, whatever the policy says: see `losses.py`.
+of data stay too, whatever the policy says: see `losses.py`. So do those with writes that were given up: `given_up.py`.
 
 The policy is applied to several selections of the backups, in *passes*. A backup stays if any pass keeps it:
 - All backups.
@@ -24,8 +24,10 @@ from datetime import UTC, datetime
 
 from ..desired.inventory.model import KeepSpec, Version
 from . import order
+from .given_up import find_given_up
 from .losses import is_recent, recent_losses
 from .manifest import Manifest
+from .marks import Mark, Marks, marked
 
 PERIODS = {"hourly": "%Y-%m-%d %H", "daily": "%Y-%m-%d", "weekly": "%G-%V", "monthly": "%Y-%m"}
 """For each kind of period, a date format. Backups whose formatted dates are equal are in the same period."""
@@ -37,6 +39,8 @@ ALWAYS = frozenset({NEWEST, DRILLED, CERTIFICATES})
 BEFORE_LOSS = "last before a loss"
 AFTER_LOSS = "first after a loss"
 UNCOUNTED = "last without a key count"
+ACCEPTED = "last accepted"
+GIVEN_UP = "given-up writes"
 
 _KeptByReason = dict[str, list[Manifest]]
 """The backups that one pass keeps, by the reason why."""
@@ -58,6 +62,7 @@ def decide_retention(
     unproven: Collection[str] = (),
     journal_order: Sequence[str] = (),
     version: Version | None = None,
+    marks: Marks | None = None,
 ) -> tuple[Decision, ...]:
     """Decide which backups of one cluster in one store stay. The decisions come newest first.
 
@@ -79,8 +84,9 @@ def decide_retention(
         restorable = [backup for backup in by_date if not backup.too_new_for(version)]
         passes += _policy_passes(restorable, keep, unproven)
     proven = [backup for backup in by_date if backup.name not in unproven]
-    passes.append(_around_losses(by_date, now))
-    passes.append(_around_losses(proven, now))
+    for selection in (by_date, proven):
+        passes.append(_around_losses(selection, now))
+        passes.append(_by_decisions(selection, marks or {}, now))
     of_unknown_age = [Decision(backup, ("its age is not known",), backup.ahead(now)) for backup in in_future]
     return (*of_unknown_age, *_decide(by_date, passes))
 
@@ -111,6 +117,13 @@ def _around_losses(newest_first: list[Manifest], now: datetime) -> _KeptByReason
     uncounted = [backup for backup in newest_first if not (backup.key_count or backup.failed)]
     by_reason[UNCOUNTED] = [backup for backup in uncounted[:1] if is_recent(backup, now)]
     return by_reason
+
+
+def _by_decisions(newest_first: list[Manifest], marks: Marks, now: datetime) -> _KeptByReason:
+    """Keep what was given up. Keep the last accepted backup as long as those around a loss, whose doubt it ends."""
+    accepted_names = marked(marks, Mark.ACCEPTED)
+    accepted = [backup for backup in newest_first if backup.name in accepted_names and is_recent(backup, now)]
+    return {GIVEN_UP: find_given_up(newest_first, marks), ACCEPTED: accepted[:1]}
 
 
 def _policy_passes(

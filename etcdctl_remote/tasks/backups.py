@@ -22,7 +22,7 @@ from .schedule import backup_schedule
     drill="skip the drill, which restores the backup as a test and compares it with the member's data",
     with_pki="also save all certificates and keys, encrypted for `backup.encrypt`; "
     "a restore on blank hosts then needs the backup, the inventory and the key in `backup.identity`",
-    accept="accept the cluster's present data although its revision has fallen, or a member has newer data",
+    accept="accept the present data although most keys are gone, the revision has fallen, or a member has newer data",
 )
 def backup_save(
     context: Context,
@@ -163,7 +163,8 @@ def backup_prune(
     cannot be undone, except in a bucket that keeps old versions. Always keeps
     the newest backup, the newest that passed a drill (a test restore), and the
     newest that includes certificates. Keeps the last backup from before a loss
-    of data for 30 days.
+    of data for 30 days, and a backup with writes that the cluster has given up
+    until you delete its files.
 
     Example: `etcdctl-remote backup.prune --dry-run`
     """

@@ -105,12 +105,13 @@ def _fetch_backup(inventory: str, out: Output, source: str, folder: Path) -> Fet
     from ..console.run.transfer_progress import transfer_progress
     from ..operations.backups.fetch import fetch_plain_file, is_plain_file
     from ..operations.backups.fetch_from_host import HostCopy, local_snapshot
+    from ..operations.backups.latest_doubts import BackupUse
     from .runner.open_session import open_session
 
     if is_plain_file(source):
         with transfer_progress(out, "fetch the backup") as count_bytes:
             return fetch_plain_file(source, folder, count_bytes)
-    chosen = choose_backup(inventory, out, source, folder, foreign=True)
+    chosen = choose_backup(inventory, out, source, folder, BackupUse(only_reads=True), foreign=True)
     if not isinstance(chosen, HostCopy):  # it is fetched already
         return chosen
     path = choose_inventory(inventory)

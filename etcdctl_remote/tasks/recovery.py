@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import shlex
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from ..observed.data.keys import Selection
     from ..observed.kubernetes.places import NamespaceKeys
     from ..operations.backups.fetch_from_host import ChosenBackup
+    from ..operations.backups.latest_doubts import BackupUse
     from ..plan.step import Plan
 
 
@@ -83,7 +85,8 @@ def restore(
             if applies:
                 raise UsageError(mistake, f"for example {example}")
         keys = _namespace_keys(namespace[0]) if namespace else _selection(prefix, key)
-        _restore_keys(flags, from_ or revision, keys, foreign=foreign, overwrite=overwrite)
+        use = _use(prefix=prefix, key=key, namespace=namespace, overwrite=overwrite, foreign=foreign)
+        _restore_keys(flags, from_ or revision, keys, use, foreign=foreign, overwrite=overwrite)
         return
     if undo and (from_ or foreign):
         raise UsageError(
@@ -101,6 +104,19 @@ def restore(
         )
 
 
+def _use(**flags: bool | list[str]) -> BackupUse:
+    """Spell out the flags that advice must repeat with another backup."""
+    from ..operations.backups.latest_doubts import BackupUse
+
+    words = []
+    for name, value in flags.items():
+        if isinstance(value, list):
+            words += [f"--{name} {shlex.quote(each)}" for each in value]
+        elif value:
+            words.append(f"--{name}")
+    return BackupUse(" ".join(words))
+
+
 def _restore(flags: ChangeFlags, source: str, *, foreign: bool, outdated: bool, unshared: bool) -> None:
     from ..operations.backups.fetch import LATEST
     from ..operations.backups.fetch_from_host import local_snapshot
@@ -108,7 +124,8 @@ def _restore(flags: ChangeFlags, source: str, *, foreign: bool, outdated: bool, 
     from ..operations.recovery.restore import restore as operation
 
     with work_folder() as folder:
-        chosen = _choose_and_accept(flags, source, folder, foreign=foreign)
+        use = _use(foreign=foreign, outdated=outdated, unshared=unshared)
+        chosen = _choose_and_accept(flags, source, folder, use, foreign=foreign)
 
         def restore_cluster(session: Session, consent: Consent) -> Plan:
             backup = local_snapshot(session, chosen, dry_run=consent.dry_run)
@@ -144,6 +161,7 @@ def _restore_keys(
     flags: ChangeFlags,
     source: str | int,
     keys: Selection | NamespaceKeys,
+    use: BackupUse,
     *,
     foreign: bool,
     overwrite: bool,
@@ -158,7 +176,9 @@ def _restore_keys(
         if isinstance(source, int):
             chosen = source
         else:
-            chosen = choose_backup(flags.inventory, screen(flags.output), source, folder, foreign=foreign)
+            chosen = choose_backup(
+                flags.inventory, screen(flags.output), source, folder, use, foreign=foreign
+            )
 
         def put_back(session: Session, consent: Consent) -> Plan:
             if isinstance(chosen, int):
@@ -174,7 +194,14 @@ def _restore_keys(
 
 
 def choose_backup(
-    inventory: str, out: Output, source: str, folder: Path, *, foreign: bool, with_pki: bool = False
+    inventory: str,
+    out: Output,
+    source: str,
+    folder: Path,
+    use: BackupUse,
+    *,
+    foreign: bool,
+    with_pki: bool = False,
 ) -> ChosenBackup:
     """Find the backup that `--from` names, and fetch and check it in `folder`. NODE:NAME is only parsed, not fetched."""
     from ..console.run.transfer_progress import transfer_progress
@@ -187,11 +214,13 @@ def choose_backup(
         return on_host
     stores, name = locate_backup(cluster, source, user_interface(out).password)
     with transfer_progress(out, "fetch the backup") as count_bytes:
-        fetcher = Fetcher(cluster, stores, folder, count_bytes, foreign=foreign)
+        fetcher = Fetcher(cluster, stores, folder, count_bytes, foreign=foreign, use=use)
         return fetcher.take(name, with_pki=with_pki)
 
 
-def _choose_and_accept(flags: ChangeFlags, source: str, folder: Path, *, foreign: bool) -> ChosenBackup:
+def _choose_and_accept(
+    flags: ChangeFlags, source: str, folder: Path, use: BackupUse, *, foreign: bool
+) -> ChosenBackup:
     """Check as much of the backup as is possible before any host is locked."""
     from ..desired.inventory.abilities import has_store
     from ..desired.inventory.reader import load
@@ -202,10 +231,10 @@ def _choose_and_accept(flags: ChangeFlags, source: str, folder: Path, *, foreign
     cluster = load(choose_inventory(flags.inventory))
     out = screen(flags.output)
     if not has_store(cluster):  # an attached cluster has no certificate store
-        return choose_backup(flags.inventory, out, source, folder, foreign=foreign)
+        return choose_backup(flags.inventory, out, source, folder, use, foreign=foreign)
     catch_up(cluster.source, user_interface(out))  # update our store from the shared one, if any
     with_pki = Store.beside(cluster).load() is None  # without a local store, take the backup's certificates
-    backup = choose_backup(flags.inventory, out, source, folder, foreign=foreign, with_pki=with_pki)
+    backup = choose_backup(flags.inventory, out, source, folder, use, foreign=foreign, with_pki=with_pki)
 
     def show(plan: Plan) -> None:
         out.warn(plan.title)

@@ -139,7 +139,8 @@ def backups(life):
     assert "error" not in checked.json(), checked
     if checked.code == 0:
         done = life.attempt("restore --from latest --dry-run")
-        assert done.code == 0, done
+        undo_is_open = life.change and "has data that an undo has replaced" in done.err
+        assert done.code == 0 or undo_is_open, done
     else:
         assert "backup" not in life.model.facts, "`backup.list --check` accepts no backup"
 

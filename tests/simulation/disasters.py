@@ -90,7 +90,7 @@ class DisasterOperator(Operator):
         content = Content(revision=1 + writes, compacted=0, keys=writes, hash=0)
         taken_at = changes.get("taken_at", time_of(writes))
         cluster_id, _ = self.world.ids("n1")
-        backup = replace(manifest(taken_at), cluster_id=cluster_id, content=content)
+        backup = replace(manifest(taken_at), cluster_id=cluster_id, content=content, seconds=0.4)
         backup = replace(backup, **changes)
         name = f"{node}:{backup.name}" if node else backup.name
         if node:

@@ -320,7 +320,7 @@ def take_simulated_backups(terminal: Terminal, folder: Path, monkeypatch) -> Cal
         (folder / name).write_text(name)
         terminal.world.snapshots[folder / name] = list(terminal.world.acknowledged)
 
-    def fetch(inventory, out, source, work_folder, **options):
+    def fetch(inventory, out, source, work_folder, use, **options):
         return FetchedBackup(folder / source, source)
 
     read_simulated_data(monkeypatch, lambda session: terminal.world)

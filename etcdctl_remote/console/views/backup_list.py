@@ -11,7 +11,8 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from ...backups.manifest import Manifest
-from ...backups.retention import ALWAYS, Decision
+from ...backups.marks import Mark
+from ...backups.retention import ALWAYS, GIVEN_UP, Decision
 from ...local.installed import page
 from ...operations.backups.list import Listings, StoreListing
 from ...operations.backups.prune import PruneResult
@@ -21,6 +22,7 @@ from ..terminal.tables import Cell, Table
 
 MAX_NAMED_UNVERIFIED = 3
 HEADINGS = ("BACKUP", ">AGE", ">SIZE", ">REVISION", ">KEYS", "DRILLED", "KEPT FOR")
+UNDONE = frozenset({Mark.UNDONE, Mark.RESTORE_UNDONE})
 VERSIONED = (
     "this bucket keeps old versions: deleting only hides a backup, even a locked one, and frees no space; "
     f'see {page("docs/backups.md")}, "Versioned buckets"'
@@ -100,9 +102,23 @@ def _remarks(report: Listings, place: StoreListing) -> Iterator[Cell]:
     for decision in place.verdicts:
         if why := decision.ahead or decision.manifest.objection:
             yield Cell(f"does not count: {decision.manifest.name}: {why}", "yellow")
+        if why := _why_given_up(decision):
+            yield Cell(f"kept: {decision.manifest.name}: {why}", "yellow")
+    if place.newest_drilled and UNDONE.intersection(place.listing.marks.get(place.newest_drilled.name, ())):
+        yield Cell(f"{place.newest_drilled.name} has data that an undo has replaced: run `backup`", "yellow")
     for warning in place.fewer_keys(report.read_at).values():
         yield Cell(warning, "yellow")
     yield Cell(verdict(report, place), "red" if report.late(place) else "green")
+
+
+def _why_given_up(decision: Decision) -> str:
+    """Say why pruning never deletes a backup; empty if it may."""
+    if GIVEN_UP not in decision.reasons:
+        return ""
+    return (
+        f"it may be the only copy of writes that {decision.manifest.node} had, and that a recovery or a restore gave up. "
+        "It stays until you delete its files"
+    )
 
 
 def _deleted_backup_remarks(place: StoreListing) -> Iterator[Cell]:
@@ -182,9 +198,11 @@ def _backup_document(decision: Decision, place: StoreListing) -> dict[str, objec
         "keys": manifest.key_count.keys if manifest.key_count else None,
         "version": manifest.version,
         "drilled": manifest.drilled if manifest.drills else None,
-        "agreement": manifest.agreement and manifest.agreement.document(),
+        "agreement": manifest.shown_agreement and manifest.shown_agreement.document(),
         "fell_from": manifest.fell_from or None,
         "kept_for": list(decision.reasons),
+        "given_up": _why_given_up(decision) or None,
+        "marks": list(place.listing.marks.get(manifest.name, ())),
         "ahead": decision.ahead or None,
         "doubt": place.listing.doubts.get(manifest.name),
     }

@@ -126,7 +126,8 @@ def copy_of_backup(manifest: Manifest) -> DataCopy:
 
 def _lacks_only_quorum(manifest: Manifest) -> bool:
     """Whether a backup passed its drill, and is doubted only because it was taken without a quorum."""
-    return manifest.drilled and bool(manifest.agreement and manifest.agreement.lacks_only_quorum)
+    agreement = manifest.agreement
+    return manifest.drilled and not manifest.is_side and bool(agreement and agreement.lacks_only_quorum)
 
 
 def _timer_copies(session: Session, state: ClusterState, recent: int) -> Iterator[DataCopy]:

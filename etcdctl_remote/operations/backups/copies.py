@@ -15,8 +15,8 @@ from functools import cached_property
 
 from ...backups.cloud import Bucket
 from ...backups.listing import manifest_files, read_best_manifest, read_listing
-from ...backups.losses import describe_fewer_keys, recent_losses
 from ...backups.manifest import Manifest, NoManifest
+from ...backups.marks import Mark
 from ...backups.order import newest_first
 from ...backups.provenance import Provenance
 from ...backups.store import BackupStore
@@ -24,6 +24,7 @@ from ...backups.versioned_buckets import hidden_backup, hidden_backups
 from ...desired.inventory.backup_locations import copy_command, is_address
 from ...errors import Failed, Problem, Refused, UsageError, mark_unchanged, message_without_host
 from ...local.installed import page
+from .latest_doubts import WHOLE_RESTORE, BackupUse, refuse_doubtful
 
 NOTHING_WAS_CHANGED = "nothing was changed"
 BEHIND_MARKER = "was deleted, but is still stored behind a delete marker"
@@ -125,6 +126,9 @@ class Catalog:
     """The stores that did not respond."""
     without_manifest: dict[str, str] = field(default_factory=dict)
     """Files that may be backups, and why a store has no usable manifest of them."""
+    marks: dict[str, set[Mark]] = field(default_factory=dict)
+    """The marks that any store has, by the backup's name."""
+    use: BackupUse = WHOLE_RESTORE
 
     def add(self, manifest: Manifest, *, proven: bool) -> None:
         """Judge a backup by this manifest, unless another store has one that is at least as good."""
@@ -142,7 +146,9 @@ class Catalog:
     @property
     def not_counting(self) -> dict[str, str]:
         """Files that may be backups, and why they do not count."""
-        with_manifest = {name: _why_not_counted(manifest) for name, manifest in self.manifests.items()}
+        with_manifest = {
+            name: _why_not_counted(manifest, self.use) for name, manifest in self.manifests.items()
+        }
         reasons = self.without_manifest | with_manifest
         return {name: why for name, why in reasons.items() if name not in self.counting}
 
@@ -181,6 +187,11 @@ class Catalog:
         """The unproven backups. If no backup is proven, none is doubted."""
         return self.manifests.keys() - self.proven_names if self.proven_names else ()
 
+    def back_from(self, name: str) -> list[Manifest]:
+        """List this backup and the older ones, newest first. Leave out the older ones that are doubted."""
+        doubted = set(self.doubted) - {name}
+        return [self.manifests[each] for each in self.order[self.order.index(name) :] if each not in doubted]
+
     def newer_not_counting(self, name: str) -> dict[str, str]:
         """Return those of `not_counting` that may be newer than `name`."""
         older = self.order[self.order.index(name) :]
@@ -194,9 +205,9 @@ class Catalog:
 
 
 def _read_catalog(
-    stores: Sequence[BackupStore], cluster: str, now: datetime, provenance: Provenance
+    stores: Sequence[BackupStore], cluster: str, now: datetime, provenance: Provenance, use: BackupUse
 ) -> Catalog:
-    catalog = Catalog(now, provenance.journal_order)
+    catalog = Catalog(now, provenance.journal_order, use=use)
     for store in stores:
         try:
             listing = read_listing(store, cluster, provenance)
@@ -206,6 +217,8 @@ def _read_catalog(
         catalog.without_manifest |= listing.unknown
         for backup in listing.manifests:
             catalog.add(backup, proven=backup.name not in listing.doubts)
+        for name, marks in listing.marks.items():
+            catalog.marks.setdefault(name, set()).update(marks)
     for store in stores:
         if store.url in catalog.silent:
             continue
@@ -217,25 +230,33 @@ def _read_catalog(
     return catalog
 
 
-def find_latest(stores: Sequence[BackupStore], cluster: str, now: datetime, provenance: Provenance) -> Copies:
+def find_latest(
+    stores: Sequence[BackupStore],
+    cluster: str,
+    now: datetime,
+    provenance: Provenance,
+    use: BackupUse = WHOLE_RESTORE,
+) -> Copies:
     """Find the newest backup that passed its drill; Refused where the operator has to choose.
 
     Earlier releases did not sign, so an unproven backup is taken with a warning. It is not taken if it is newer than a
     proven one, or if all proven ones are gone: a stranger may have stored it. A backup dated in the future is taken only
     if the journal shows that it was made last.
     """
-    catalog = _read_catalog(stores, cluster, now, provenance)
+    catalog = _read_catalog(stores, cluster, now, provenance, use)
     if not catalog.counting:
         raise _none_drilled(catalog, cluster, stores)
     newest = catalog.newest
     proven_are_gone = not catalog.proven_names and (provenance.has_key or provenance.journal_checksums)
     if newest not in catalog.proven_names and (catalog.newest_proven or proven_are_gone):
-        raise _unproven_newest(catalog)
+        raise _unproven_newest(catalog, use)
     if catalog.rival_by_revision:
-        raise _ambiguous_order(catalog)
+        raise _ambiguous_order(catalog, use)
     all_in_journal = catalog.counting.keys() <= set(provenance.journal_order)
     if newest in catalog.in_future and not all_in_journal:
-        raise _dated_in_future(catalog)
+        raise _dated_in_future(catalog, use)
+    if not use.only_reads:
+        refuse_doubtful(catalog.back_from(newest), catalog.marks, use)
     copies = find_named([store for store in stores if store.url not in catalog.silent], newest, provenance)
     # A store may answer differently the second time.
     if copies.best_first[0].rank < _rank(catalog.manifests[newest], proven=newest in catalog.proven_names):
@@ -243,18 +264,8 @@ def find_latest(stores: Sequence[BackupStore], cluster: str, now: datetime, prov
             f"{newest} changed while it was being read; {NOTHING_WAS_CHANGED}",
             "run `backup.list`, and check what else writes to that backup location",
         )
-    notes = (*_note_backup_before_loss(catalog, newest, now), *_skipped_notes(catalog, newest), *copies.notes)
+    notes = (*_skipped_notes(catalog, newest), *copies.notes)
     return replace(copies, silent={**catalog.silent, **copies.silent}, notes=notes)
-
-
-def _note_backup_before_loss(catalog: Catalog, newest: str, now: datetime) -> Iterator[str]:
-    """Name the last backup from before a recent loss of keys, if `newest` still lacks most of them."""
-    from_newest_back = catalog.order[catalog.order.index(newest) :]
-    trusted = [catalog.manifests[name] for name in from_newest_back if name not in catalog.doubted]
-    for loss in recent_losses(trusted, now):
-        if fewer := describe_fewer_keys(loss.before, catalog.manifests[newest]):
-            yield f"{fewer}. To restore that one instead, use `--from {loss.before.name}`"
-            return
 
 
 def _skipped_notes(catalog: Catalog, newest: str) -> Iterator[str]:
@@ -284,16 +295,16 @@ def _none_drilled(catalog: Catalog, cluster: str, stores: Sequence[BackupStore])
     )
 
 
-def _unproven_newest(catalog: Catalog) -> Refused:
+def _unproven_newest(catalog: Catalog, use: BackupUse) -> Refused:
     if catalog.newest_proven:
         why = f"it is newer than {catalog.newest_proven}, the last drilled backup of verified origin"
         fix = (
-            f"run `restore --from {catalog.newest_proven}`; or, if you trust the newer backup, "
-            f"`restore --from {catalog.newest}`"
+            f"run {use.command(catalog.newest_proven)}; or, if you trust the newer backup, "
+            f"{use.command(catalog.newest)}"
         )
     else:
         why = "no backup location has any backup that was signed on this computer"
-        fix = f"find out why the signed backups are missing; if you trust this backup, run `restore --from {catalog.newest}`"
+        fix = f"find out why the signed backups are missing; if you trust this backup, run {use.command(catalog.newest)}"
     skipped = catalog.newer_not_counting(catalog.newest_proven or catalog.newest)
     return Refused(
         f"the origin of {catalog.newest} is not verified, and {why}; {NOTHING_WAS_CHANGED}",
@@ -302,14 +313,14 @@ def _unproven_newest(catalog: Catalog) -> Refused:
     )
 
 
-def _ambiguous_order(catalog: Catalog) -> Refused:
+def _ambiguous_order(catalog: Catalog, use: BackupUse) -> Refused:
     by_date = catalog.manifests[catalog.newest]
     by_revision = catalog.manifests[catalog.rival_by_revision]
     return Refused(
         f"{by_date.name} has the later date, but {by_revision.name} has the higher revision: either the cluster was "
         f"restored by hand between the two backups, or a clock was wrong; {NOTHING_WAS_CHANGED}",
-        f"if the cluster was restored by hand, run `restore --from {by_date.name}`; if not, run "
-        f"`restore --from {by_revision.name}`",
+        f"if the cluster was restored by hand, run {use.command(by_date.name)}; if not, run "
+        f"{use.command(by_revision.name)}",
         {
             backup.name: f"revision {backup.content.revision}"
             for backup in (by_date, by_revision)
@@ -318,13 +329,13 @@ def _ambiguous_order(catalog: Catalog) -> Refused:
     )
 
 
-def _dated_in_future(catalog: Catalog) -> Refused:
+def _dated_in_future(catalog: Catalog, use: BackupUse) -> Refused:
     newest_in_past = next(
         (name for name in catalog.order if name in catalog.counting and name not in catalog.in_future), ""
     )
-    hint = f"check the clock with `date`; to use this backup, run `restore --from {catalog.newest}`"
+    hint = f"check the clock with `date`; to use this backup, run {use.command(catalog.newest)}"
     if newest_in_past:
-        hint += f"; to use the newest backup dated in the past, run `restore --from {newest_in_past}`"
+        hint += f"; to use the newest backup dated in the past, run {use.command(newest_in_past)}"
     return Refused(
         f"{catalog.newest} may not be the newest backup: {catalog.in_future[catalog.newest]}; {NOTHING_WAS_CHANGED}",
         hint,
@@ -378,9 +389,9 @@ def _read_manifest(
     return manifest
 
 
-def _why_not_counted(manifest: Manifest) -> str:
+def _why_not_counted(manifest: Manifest, use: BackupUse) -> str:
     if manifest.objection and manifest.drilled:
-        return f"{manifest.objection}; to use it anyway, run `restore --from {manifest.name}`"
+        return f"{manifest.objection}; to use it anyway, run {use.command(manifest.name)}"
     if manifest.drills:
         return f"its test restore failed: {manifest.drills[-1].said}"
     return "it has had no test restore"

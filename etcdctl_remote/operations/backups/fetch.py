@@ -36,6 +36,7 @@ from ...pki.keyring import decrypt
 from ...plan.steps import snapshot
 from ...values.untrusted import URL, line
 from .copies import NOTHING_WAS_CHANGED, Copy, find_latest, find_named
+from .latest_doubts import WHOLE_RESTORE, BackupUse
 
 LATEST = "latest"
 MAX_MEMBERS = 50
@@ -128,12 +129,13 @@ class Fetcher:
     sent: Sent = lambda size: None
     foreign: bool = False
     """Whether a backup of another cluster is accepted."""
+    use: BackupUse = WHOLE_RESTORE
 
     def take(self, name: str, *, with_pki: bool = False) -> FetchedBackup:
         """Fetch a backup by name, or the `latest` that passed its drill. Use the first intact copy; Refused if none is."""
         provenance = read_provenance(self.cluster)
         if name == LATEST:
-            copies = find_latest(self.stores, self.cluster.name, datetime.now(UTC), provenance)
+            copies = find_latest(self.stores, self.cluster.name, datetime.now(UTC), provenance, self.use)
         else:
             copies = find_named(self.stores, name, provenance)
         failures: dict[str, Problem] = {}

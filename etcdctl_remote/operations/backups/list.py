@@ -137,6 +137,7 @@ def read_listings(
             unproven=unproven,
             journal_order=provenance.journal_order,
             version=cluster.version,
+            marks=listing.marks,
         )
         if check_files:
             listing = without_damaged(store, listing, decide)

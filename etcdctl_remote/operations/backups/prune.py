@@ -61,7 +61,8 @@ def _delete_expired(store: BackupStore, place: StoreListing, tell: Listener) -> 
             if backup.pki:  # the file with the encrypted certificate store
                 store.remove(backup.pki)
             store.remove(backup.name)
-            for name in manifests:
+            marks = (mark.file_of(backup.name) for mark in place.listing.marks.get(backup.name, ()))
+            for name in (*marks, *manifests):
                 store.remove(name)
         except Problem as problem:
             tell(StepFailed(store.url, step, problem.message))

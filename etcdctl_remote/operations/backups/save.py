@@ -35,6 +35,7 @@ from ...backups.drill import Unrestorable
 from ...backups.local_files import explain_errors
 from ...backups.losses import describe_fewer_keys
 from ...backups.manifest import CLOCK_TOLERANCE, Drill, KeyCount, Manifest, name_of
+from ...backups.marks import Mark, store_mark
 from ...backups.open import open_backup_stores
 from ...desired.host.schedule import LOSS_DAYS
 from ...desired.inventory.abilities import has_programs, has_store
@@ -77,7 +78,7 @@ class BackupRequest:
     pki: bytes = b""
     """The encrypted certificate store to keep with the backup."""
     accept: bool = False
-    """Whether the backup counts although the cluster's revision has fallen."""
+    """Whether the backup counts although the cluster's revision has fallen, and is the `latest` with fewer keys."""
     partial: bool = False
 
 
@@ -111,13 +112,30 @@ def backup(
         session.record_event(baseline)
         if request.accept:
             accept_serving_data(session, newer, manifest.agreement)
+    if request.accept and not (manifest.objection or manifest.failed):
+        problems = (*problems, *_mark_accepted(stores, saved))
     if not has_store(cluster):  # an attached cluster
         _mention_kubernetes(session, state)
+    fewer_keys = () if request.accept else _fewer_keys(saved.manifest, earlier_backups)
     return replace(
         saved,
         problems=(*_disagreement(manifest), *problems, *saved.problems),
-        warnings=(*_fewer_keys(saved.manifest, earlier_backups), *_v2_keys(cluster, state)),
+        warnings=(*fewer_keys, *_v2_keys(cluster, state)),
     )
+
+
+def _mark_accepted(stores: Sequence[backups.BackupStore], saved: SavedBackup) -> list[Coded]:
+    """Mark the backup wherever it was stored, and return what went wrong."""
+    problems = []
+    for store in stores:
+        try:
+            if store.url in saved.stored_in:
+                store_mark(store, saved.manifest.name, Mark.ACCEPTED)
+        except Problem as problem:
+            problems.append(
+                Coded("backup-not-stored", f"--accept could not be recorded in {store.url}: {problem}")
+            )
+    return problems
 
 
 def _find_newer(session: Session, state: ClusterState, baselines: Sequence[Baseline]) -> NewerMembers:
@@ -152,7 +170,7 @@ def _find_loss(
 
 
 def back_up_stopped_member(session: Session, state: ClusterState, node: str, taken_at: datetime) -> None:
-    """Store a member's data, log included, as a backup that does not count. The host needs our etcd to apply the log."""
+    """Store a side's data, log included, as a backup that does not count. The host needs our etcd to apply the log."""
     cluster = session.cluster
     reporter = StageReporter(session, total=2)
     with work_folder() as folder:
@@ -161,6 +179,7 @@ def back_up_stopped_member(session: Session, state: ClusterState, node: str, tak
             request = SalvageRequest("backup", node)
             downloaded = save_from_remains(session, state, path, request, with_log=True)
         manifest = replace(_manifest(session, downloaded, taken_at), counted=_count_keys(session, path))
+        manifest = replace(manifest, agreement=manifest.shown_agreement)
         stores = open_backup_stores(cluster, session.ui.password)
         saved = publish(reporter, stores, manifest, SnapshotFile(session, path))
     if not saved.stored_in:
@@ -182,7 +201,11 @@ def _count_keys(session: Session, snapshot: Path) -> KeyCount | None:
 
 def _fewer_keys(manifest: Manifest, earlier_backups: Sequence[Manifest]) -> Iterator[Coded]:
     if earlier_backups and (fewer := describe_fewer_keys(earlier_backups[-1], manifest)):
-        yield Coded("fewer-keys", f"{fewer}. `backup.prune` keeps that one for {LOSS_DAYS} days")
+        yield Coded(
+            "fewer-keys",
+            f"{fewer}. For {LOSS_DAYS} days, that one is kept, and a restore needs a backup's name. If the keys were "
+            "deleted on purpose, run `backup --accept`",
+        )
 
 
 def _v2_keys(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:

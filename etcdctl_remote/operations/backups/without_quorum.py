@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from ...backups.agreement import Agreement, Confirmation
+from ...backups.agreement import NO_QUORUM, Agreement, Confirmation
 from ...backups.differences import History
 from ...engine.rollout.checks.release import version_of
 from ...engine.session.cache import work_folder
@@ -136,7 +136,7 @@ def _save(
     else:
         snapshot.fetch_file(session.fleet.hosts[node], state.installed[node].data, path, lambda size: None)
         extent = f"the database file of {node}, up to revision {History.read(node, path).last}"
-    why = f"there was no quorum, so it has only {extent}, and may lack acknowledged writes"
+    why = f"{NO_QUORUM}, so it has only {extent}, and may lack acknowledged writes"
     if comparison.has_mismatch:
         why += f"; also, {comparison.summary}: see `compare`"
     unconfirmed = replace(agreement(comparison, node), verdict=Confirmation.UNCONFIRMED, why=why)

@@ -6,6 +6,7 @@ restore: the new data is prepared beside the damaged files, which are then moved
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -70,11 +71,17 @@ def _refuse_running(installation: Installation, state: ClusterState, node: str) 
 
 
 def recover_salvaged(
-    session: Session, consent: Consent, job: Rebuild, member: SalvagedMember, copies: Plan
+    session: Session,
+    consent: Consent,
+    job: Rebuild,
+    member: SalvagedMember,
+    copies: Plan,
+    *,
+    before_steps: Callable[[], None],
 ) -> Plan:
     """Rebuild the cluster from the salvaged snapshot, once the operator has confirmed what is lost.
 
-    `copies` lists the other copies of the data.
+    `copies` lists the other copies of the data. `before_steps` is called after the confirmation.
     """
     salvaged = member.result
     outcome = f"{salvaged.amount} can be recovered. {salvaged.loss}"
@@ -91,6 +98,7 @@ def recover_salvaged(
     plan = rebuild.with_warnings(job, plan).then(copies)
 
     def prepare_and_switch(confirmed: ConfirmedSession) -> None:
+        before_steps()
         signed_job = job.with_certificates()  # signs them, which must wait for the confirmation
         with rebuild.cleanup_on_failure(confirmed, signed_job):
             confirmed.execute(replace(plan, stages=_before_stop(signed_job)))

@@ -4,10 +4,11 @@ Dangers, and what is done about them:
 
 - The quorum may not be lost, or only for a while. Then the task is refused, and the message names the right task.
 - The chosen member may be behind. All copies of the data are ranked and shown (`observed/data/copies.py`). If a backup is
-  newer than every member, the task is refused. With `--node`, a newer copy is a danger.
+  newer than every member, the task is refused. With `--node`, a newer copy is a danger, and pruning keeps such a backup.
 - The best member may be damaged. Then it is salvaged: see `from_damaged.py`.
 - The survivors may hold different data. Then the operator must choose with `--node`.
-- The cluster may be split. Then the operator must choose too, and the other sides are saved as backups.
+- The cluster may be split. Then the operator must choose too, and the other sides are saved as backups, which
+  pruning never deletes.
 - The attempt may damage the last data. Only a copy is started; the original is moved aside at the end.
 - `--force-new-cluster` drops acknowledged writes that the member did not yet know to be committed. The copy's whole log
   is marked as committed first.
@@ -17,6 +18,7 @@ Dangers, and what is done about them:
 
 from __future__ import annotations
 
+import functools
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -29,7 +31,7 @@ from ...engine.rollout.restore_state import SALVAGED, RestoreNote
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Problem
-from ...observed.data.copies import CopyRanking, DataCopy, members_by_log
+from ...observed.data.copies import CopyKind, CopyRanking, DataCopy, members_by_log
 from ...observed.diagnosis.best_copy import cluster_size, start_is_enough
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState
@@ -37,6 +39,7 @@ from ...plan.step import Plan
 from ..backups.best_member import agreeing_log, choose_member, newer_backup, refuse_older
 from ..backups.copy_survey import CopySurvey
 from ..backups.damaged_members import SalvageRequest
+from ..backups.marking import mark_given_up
 from ..backups.newer_advice import DataChoice
 from ..backups.newer_data import detect_newer_members
 from ..backups.newer_records import undecided_nodes
@@ -89,7 +92,9 @@ def recover(
         job, member = salvage_for_rebuild(installation, survey, best, request)
         revision = member.result.proof.content.revision  # exact only now, so compare again
         copies = _compare_copies(survey.ranking, best, revision, named=bool(node or partial))
-        return recover_salvaged(session, consent, replace(job, interrupted_run=interrupted), member, copies)
+        job = replace(job, interrupted_run=interrupted)
+        keep_newer = functools.partial(_keep_newer_backup, survey, best, revision)
+        return recover_salvaged(session, consent, job, member, copies, before_steps=keep_newer)
 
     choice = _choose_survivor(survey, best, named=bool(node))
     job = _build_job(installation.with_release(state, dry_run=consent.dry_run), state, choice.best, folder)
@@ -98,6 +103,7 @@ def recover(
     recovery = plan(job, choice, loss_note(state, size, choice)).then(copies)
 
     def rebuild_cluster(confirmed: ConfirmedSession) -> None:
+        _keep_newer_backup(survey, best)
         copy_and_switch(confirmed, recovery, job, choice)
 
     # No canary (a client that keeps writing, to measure the disruption): all members stop anyway.
@@ -146,6 +152,13 @@ def _newer_member(ranking: CopyRanking, member: DataCopy) -> DataCopy | None:
         if copy.usable and copy.position > member.position and has_more_writes:
             return copy
     return None
+
+
+def _keep_newer_backup(survey: CopySurvey, member: DataCopy, revision: int | None = None) -> None:
+    """Keep pruning from a backup whose last writes this recovery gives up."""
+    backup = newer_backup(survey.ranking, member, revision)
+    if backup and backup.kind is CopyKind.BACKUP:
+        mark_given_up(survey.session, backup.name)
 
 
 def _agrees_with_source(node: str, note: RestoreNote) -> bool:

@@ -44,6 +44,7 @@ from ...plan.step import LossNote, Plan, Stage
 from ...plan.steps.data import ASIDE
 from ...plan.steps.recover import Unreadable
 from ...values.dangers import Circumstance, Danger, Purpose
+from ..backups.marking import mark_undone
 from ..backups.surviving_logs import Survivor, furthest, keep_agreeing_logs, read_logs
 from ..patroni import old_keys
 from ..patroni.old_keys import OldKeys
@@ -109,6 +110,7 @@ def _rebuild_old_data(
         signed_job = job.with_certificates()
         if failure := _prepare(session, signed_job, old_state, logs):
             return fall_back_to_renames(why=failure)
+        mark_undone(job.installation.session, job.interrupted_run or job.note)
         with hint_on_failure():
             rebuild.switch_and_verify(session, signed_job, replace(undo_plan, stages=_switch(signed_job)))
         return undo_plan

@@ -28,6 +28,7 @@ from ...plan.steps.node import Remove, StartEtcd, WriteFiles
 from ...plan.steps.restore import Places, PutBack
 from ...values.dangers import Circumstance, Danger, Purpose
 from ..backups.host_copies import read_moved_folders, recency
+from ..backups.marking import mark_undone
 from ..deploy.start_stop import plan_whole_start
 from . import other_members, rebuild, revisions
 
@@ -59,15 +60,19 @@ def undo_by_renames(
         note = f"the previous data could not be rebuilt, so it is moved back as it is: {why}"
         undo_plan = replace(undo_plan, title=f"{undo_plan.title} by renaming directories")
         undo_plan = undo_plan.with_notes([note]).with_dangers([REVISIONS_GO_BACK])
-    procedure = partial(_rename_and_start, undo_plan=undo_plan, why=why)
+    procedure = partial(_rename_and_start, undo_plan=undo_plan, undone=installation.read_note(state), why=why)
     # No canary (a client that keeps writing, to measure the disruption): this plan stops or starts all members.
     confirm_and_execute(installation.session, consent, undo_plan, state, procedure, canary=False)
     return undo_plan
 
 
-def _rename_and_start(session: ConfirmedSession, undo_plan: Plan, why: str) -> None:
+def _rename_and_start(
+    session: ConfirmedSession, undo_plan: Plan, undone: RestoreNote | None, why: str
+) -> None:
     """Rename, and start the members if they can form a quorum. If not, end the restore's note: it would block `recover`."""
     *renames, mark_serving = undo_plan.stages  # the last stage must wait until the members have started
+    if renames and undone:
+        mark_undone(session, undone)
     if renames:
         session.execute(replace(undo_plan, stages=tuple(renames)))
         revisions.tell_restarts(session)

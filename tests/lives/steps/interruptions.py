@@ -38,6 +38,8 @@ def finish(life, number):
     life.settle_keys()
     life.change = None
     life.model.in_use = None
+    if any((life.place / "backups").glob(f"{max(life.model.backups, default='')}.db*undone")):
+        life.run("backup")  # as an undo advises: until then, `latest` is refused
 
 
 def _open(life, change, line, is_due=None):

@@ -12,8 +12,8 @@ import shlex
 import pytest
 
 from etcdctl_remote.lab.hosts import execute, write
-from tests import exit_codes
-from tests.cluster import adopting, drive, installers, saved_cluster
+from tests import exit_codes, released
+from tests.cluster import adopting, compatibility, drive, installers, saved_cluster
 from tests.cluster.installers import INSTALLERS, installed_cluster
 
 pytestmark = pytest.mark.cluster
@@ -52,7 +52,18 @@ def recover_every_key(lab, etcdctl):
     assert "n2 has 2 keys that n1 lacks" in output
     assert "n3 has 3 keys that n1 lacks" in output
     assert "to keep them" not in output
-    # Run the printed commands that bring back the keys of n2 and n3.
+    prune_and_fetch_sides(lab, etcdctl, output)
+
+
+def prune_and_fetch_sides(lab, etcdctl, output):
+    """Let cron prune all that it may. Then run the commands in the `output` of `recover`, for the keys of n2 and n3."""
+    adopting.edit(lab, backup={"keep": {"last": 1, "hourly": 0, "daily": 0, "weekly": 0, "monthly": 0}})
+    for _ in range(2):
+        drive.must(lab, "backup")
+        drive.must(lab, "backup.prune", "-y")
+    listed = drive.must(lab, "backup.list").out
+    assert listed.count("may be the only copy") == 2, listed
+    assert "no quorum" not in listed
     for command in set(re.findall(r"`(restore --from \S+ --prefix [^`]+)`", output)):
         drive.must(lab, *shlex.split(command), "-y")
     # The keys of all three hosts: 1 + 2 + 3.
@@ -81,3 +92,16 @@ def test_every_side_of_our_own_cluster_is_shown_and_saved(lab3):
     saved_cluster.restore(lab3)
     split_by_hand(lab3, etcdctl)
     recover_every_key(lab3, etcdctl)
+
+
+@pytest.mark.parametrize("former", released.since("0.5.0"), indirect=True)
+def test_the_sides_that_a_released_version_saved_are_never_pruned(lab3, former):
+    program = compatibility.program(former)
+
+    def etcdctl(node, *words):
+        return execute(node, 'etcdctl.sh "$@"', *words)
+
+    drive.must(lab3, "deploy", "-y", program=program)
+    split_by_hand(lab3, etcdctl)
+    recovery = drive.must(lab3, "recover", "--node", "n1", "--confirm", lab3.name, program=program)
+    prune_and_fetch_sides(lab3, etcdctl, recovery.err)

@@ -31,7 +31,7 @@ def test_backup_is_restored_undone_and_restored_onto_blank_hosts(lab3: Lab, tmp_
     drive.must(lab3, "restore", "--from", "latest", "--key", "before", "-y")
     assert (drive.get(lab3.nodes[1], "before"), drive.get(lab3.nodes[1], "after")) == ("kept", "the backup")
 
-    restore_latest(lab3)
+    restore(lab3, "latest")
     drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
     assert_values(lab3, before="kept", after="the backup")
     assert not clients.lost_writes(lab3, writes)
@@ -39,13 +39,17 @@ def test_backup_is_restored_undone_and_restored_onto_blank_hosts(lab3: Lab, tmp_
     # With all hosts wiped, `recover` has nothing to work with, and advises a restore.
     each(lab3.nodes, lambda node: execute(node, drive.MAKE_BLANK))
     drive.assert_fails(lab3, exit_codes.REFUSED, "restore --from latest", task="recover")
-    restore_latest(lab3)
+    # The restore of the only backup was undone, so now it must be named.
+    refused = drive.run(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
+    assert refused.code == exit_codes.REFUSED
+    assert f"`restore --from {backup['name']}" in refused.err
+    restore(lab3, backup["name"])
 
 
-def restore_latest(lab: Lab) -> None:
-    """Restore the latest backup, which `--yes` alone must not do."""
-    assert drive.run(lab, "restore", "--from", "latest", "-y").code == exit_codes.USAGE
-    drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
+def restore(lab: Lab, backup: str) -> None:
+    """Restore a backup, which `--yes` alone must not do."""
+    assert drive.run(lab, "restore", "--from", backup, "-y").code == exit_codes.USAGE
+    drive.must(lab, "restore", "--from", backup, "--confirm", lab.name)
     assert_values(lab, before="kept", after="")
 
 

@@ -117,7 +117,7 @@ def test_attached_cluster_restored_by_a_released_version_is_recognised_and_can_g
 
     with installed_cluster(lab3, installer, tmp_path):
         adopting.attach(lab3, program=program)
-        drive.must(lab3, "backup", program=program)
+        backup = drive.must(lab3, "backup", "-o", "json", program=program).json()["name"]
         colleague = folders.copy(lab3, tmp_path / "colleague")
         installers.etcdctl(lab3.nodes[0], installer, "put", "precious", "later")
         folders.run_with_confirm(lab3, "restore", "--from", "latest", program=program)
@@ -130,7 +130,7 @@ def test_attached_cluster_restored_by_a_released_version_is_recognised_and_can_g
         attached.await_healthy(colleague)
         folders.run_with_confirm(lab3, "restore", "--undo")
         assert values() == {"later"}
-        folders.run_with_confirm(lab3, "restore", "--from", "latest")
+        folders.run_with_confirm(lab3, "restore", "--from", backup)
         assert values() == {"kept"}
         attached.await_healthy(lab3)
 

@@ -221,7 +221,8 @@ def test_data_that_was_restored_by_hand_stays_where_it_is(lab_factory: drive.Fac
     execute(node, make, "restored", "restored.new")
     list_files = "find /var/lib/etcd -path '*/restored*' -printf '%p %u %i\\n' | sort"  # with owner and inode
     before = execute(node, list_files)
-    restore = "restore --from latest"
+    (backup,) = lab.inventory.parent.rglob("*Z.db")
+    restore = f"restore --from {backup.name}"
     destroy = "destroy --delete-data"
     for words in (restore, "restore --undo", destroy, restore, "destroy", "deploy -y"):
         drive.must(lab, *words.split(), "--confirm", lab.name)

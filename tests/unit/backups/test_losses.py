@@ -12,15 +12,12 @@ from datetime import timedelta
 
 import pytest
 
-from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.losses import recent_losses
 from etcdctl_remote.backups.manifest import KeyCount, Manifest
-from etcdctl_remote.backups.provenance import Provenance
 from etcdctl_remote.backups.retention import decide_retention
 from etcdctl_remote.desired.inventory.model import KeepSpec
-from etcdctl_remote.operations.backups.copies import find_latest
 
-from .manifests import NOW, backup_with_keys, store
+from .manifests import NOW, backup_with_keys
 
 ONLY_ONE = KeepSpec(last=1, hourly=0, daily=0, weekly=0, monthly=0)
 
@@ -91,18 +88,6 @@ def test_a_forged_backup_does_not_take_the_place_of_the_last_good_one():
     assert good in kept_backups(
         [good, forged, backup_with_keys(keys=0, revision=289, hours_ago=1)], unproven={forged.name}
     )
-
-
-@pytest.mark.parametrize(("keys", "named"), [(4, True), (150, False)])
-def test_latest_names_the_fuller_backup_while_most_of_its_keys_are_missing(tmp_path, keys, named):
-    folder = Folder(tmp_path / "backups")
-    full = backup_with_keys(keys=195, revision=288, hours_ago=3)
-    newest = backup_with_keys(keys=keys, revision=500, hours_ago=1)
-    for backup in (full, backup_with_keys(keys=0, revision=289, hours_ago=2), newest):
-        store(folder, backup)
-    copies = find_latest([folder], "demo", NOW, Provenance())
-    assert copies.best_first[0].name == newest.name
-    assert any(f"`--from {full.name}`" in note for note in copies.notes) is named
 
 
 # The new fields: the revision from before a loss, and the keys that were counted without a drill. `text` is the part of a

@@ -197,7 +197,7 @@ def test_unsigned_certificate_backups_stay_until_a_signed_backup_has_some() -> N
 def test_backups_of_a_long_outage_push_out_no_confirmed_one():
     outage = Agreement(Confirmation.UNCONFIRMED, ("n1",), why="there was no quorum")
     backups = [manifest(NOW - timedelta(hours=hours)) for hours in range(6)]
-    backups[:3] = [replace(each, agreement=outage) for each in backups[:3]]
+    backups[:3] = [replace(each, agreement=outage, seconds=0.4) for each in backups[:3]]
     is_kept = [bool(each.reasons) for each in decide_retention(backups, keep_only(last=2), LATER)]
     # Newest first: three from the outage, then three from before it. The newest two of each group stay.
     assert is_kept == [True, True, False, True, True, False]

@@ -11,15 +11,19 @@ taken from one member while there was no quorum. `advised_command` is the first 
 from __future__ import annotations
 
 from dataclasses import replace
+from datetime import UTC, datetime
 
 import pytest
 
 from etcdctl_remote.backups import packed
 from etcdctl_remote.backups.manifest import Content
+from etcdctl_remote.backups.open import open_backup_stores
+from etcdctl_remote.backups.retention import GIVEN_UP
 from etcdctl_remote.engine.session.cache import work_folder
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.backups import without_quorum
 from etcdctl_remote.operations.backups.damaged_members import SalvageRequest
+from etcdctl_remote.operations.backups.list import read_listings
 from etcdctl_remote.operations.recovery.better_copies import better_copies
 from etcdctl_remote.plan.journal_entries import StrayData
 from tests.simulation.damaged_cluster import OTHER_DIRECTORY, WRITES, Fate
@@ -55,6 +59,9 @@ def test_recover_takes_data_that_is_older_than_a_backup_only_from_a_named_member
         operator.recover("n1")
     replace(operator, allow="gives-up-writes").recover("n1")
     assert operator.world.holds() == [list(WRITES[: STALE.writes])] * 3
+    cluster = operator.session().cluster
+    (place,) = read_listings(cluster, open_backup_stores(cluster), datetime.now(UTC)).places
+    assert [decision.manifest.name for decision in place.verdicts if GIVEN_UP in decision.reasons] == [backup]
 
 
 def test_a_script_must_allow_the_recovery_from_a_member_that_is_behind_another(operator):

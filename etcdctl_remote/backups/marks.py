@@ -1,0 +1,52 @@
+"""A *mark* is a small file beside a backup, such as `NAME.undone`. It records what the operator has decided about its data.
+
+It is no part of the manifest, which is signed, and which earlier releases must still read. They ignore a mark. It needs no
+signature: it can keep a backup, or raise or end a doubt, but never makes a backup count.
+"""
+
+from __future__ import annotations
+
+import tempfile
+from collections.abc import Collection, Iterable, Mapping
+from enum import StrEnum
+from pathlib import Path
+
+from .store import BackupStore
+
+
+class Mark(StrEnum):
+    """The suffixes of marks. Backup locations store them: never change one."""
+
+    ACCEPTED = "accepted"
+    """`backup --accept` took this backup, so the keys that it lacks were deleted on purpose."""
+    GIVEN_UP = "given-up"
+    """`recover` has rebuilt the cluster from older data than this."""
+    RESTORE_UNDONE = "restore-undone"
+    """This backup was restored, and that restore was undone."""
+    UNDONE = "undone"
+    """This backup was taken between a restore and its undo."""
+
+    def file_of(self, backup: str) -> str:
+        return f"{backup}.{self}"
+
+
+Marks = Mapping[str, Collection[Mark]]
+"""The marks of backups, by the backup's name. Backups without a mark are left out."""
+
+
+def find_marks(files: Collection[str], backups: Iterable[str]) -> Marks:
+    marks = {backup: [mark for mark in Mark if mark.file_of(backup) in files] for backup in backups}
+    return {backup: found for backup, found in marks.items() if found}
+
+
+def marked(marks: Marks, mark: Mark) -> set[str]:
+    """Name the backups that have this mark."""
+    return {backup for backup, found in marks.items() if mark in found}
+
+
+def store_mark(store: BackupStore, backup: str, mark: Mark) -> None:
+    """Mark a backup. It is safe to do that twice."""
+    with tempfile.TemporaryDirectory() as folder:
+        file = Path(folder) / mark.file_of(backup)
+        file.write_text(f"{mark}\n", encoding="utf-8")
+        store.put(file.name, file, lambda count: None)

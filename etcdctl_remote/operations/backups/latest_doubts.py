@@ -1,0 +1,91 @@
+"""Refuse to restore `latest` if the newest backup is probably not the one that the operator means. Pure.
+
+Cron saves a mistake as readily as good data. So the operator must name a backup if the newest one lacks most keys of an
+earlier one, or has data that was undone. All evidence is in the backup locations, so every folder decides alike.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from ...backups.losses import describe_fewer_keys, recent_losses
+from ...backups.manifest import Manifest
+from ...backups.marks import Mark, Marks, marked
+from ...errors import Refused, mark_unchanged
+from ...values.codes import Coded
+from ...values.quantities import pluralize
+
+MAX_CHOICES = 3
+"""How many backups from before a loss are named."""
+
+
+@dataclass(frozen=True)
+class BackupUse:
+    """What a backup is fetched for."""
+
+    flags: str = ""
+    """The other flags of `restore`. Advice repeats them: without its `--prefix`, a command would replace all data."""
+    only_reads: bool = False
+    """Whether the backup is only looked at, so that a wrong one does no harm."""
+
+    def command(self, backup: str) -> str:
+        """Return the operator's command with this backup, in backticks."""
+        arguments = f"{backup} {self.flags}".rstrip()
+        return f"`restore --from {arguments}`"
+
+
+WHOLE_RESTORE = BackupUse()
+
+
+def refuse_doubtful(newest_first: Sequence[Manifest], marks: Marks, use: BackupUse) -> None:
+    """Refuse the first of these backups, if there is a doubt. The others are all that were taken before it."""
+    newest = newest_first[0]
+    undone = marked(marks, Mark.UNDONE)
+    kept_history = [backup for backup in newest_first if not (backup.is_side or backup.name in undone)]
+    if newest.name in undone:
+        raise _undone(newest, [backup for backup in kept_history if backup.counts][:1], use)
+    if newest.name in marked(marks, Mark.RESTORE_UNDONE):
+        raise _undone(newest, [], use)
+    losses = recent_losses(list(_since_acceptance(kept_history, marks)), newest.taken_at)
+    if fuller := [loss.before for loss in losses if describe_fewer_keys(loss.before, newest)]:
+        raise _fewer_keys(newest, fuller[:MAX_CHOICES], use)
+
+
+def _since_acceptance(newest_first: Sequence[Manifest], marks: Marks) -> Iterator[Manifest]:
+    accepted = marked(marks, Mark.ACCEPTED)
+    for backup in newest_first:
+        yield backup
+        if backup.name in accepted:
+            return
+
+
+def _undone(newest: Manifest, before_restore: Sequence[Manifest], use: BackupUse) -> Refused:
+    message = f"the newest backup, {newest.name}, has data that an undo has replaced"
+    ways = (
+        *(f"for the last backup from before, run {use.command(backup.name)}" for backup in before_restore),
+        f"for the undone data, run {use.command(newest.name)}",
+        "to make the cluster's present data the latest, run `backup`",
+    )
+    return _refusal(Coded("backup-undone", message), ways, (*before_restore, newest))
+
+
+def _fewer_keys(newest: Manifest, fuller: Sequence[Manifest], use: BackupUse) -> Refused:
+    message = f"the newest backup may be from after a loss: {describe_fewer_keys(fuller[0], newest)}"
+    commands = " or ".join(use.command(backup.name) for backup in fuller)
+    ways = (
+        f"to get the keys back, run {commands}",
+        f"for the newest backup anyway, run {use.command(newest.name)}",
+        "if the keys were deleted on purpose, `backup --accept` ends this doubt",
+    )
+    return _refusal(Coded("fewer-keys", message), ways, (*fuller, newest))
+
+
+def _refusal(message: Coded, ways: Sequence[str], choices: Sequence[Manifest]) -> Refused:
+    contents = {backup.name: _describe(backup) for backup in choices}
+    return mark_unchanged(Refused(message, "; ".join(ways), contents))
+
+
+def _describe(backup: Manifest) -> str:
+    taken = f"taken on {backup.taken_at:%Y-%m-%d at %H:%M} UTC"
+    return f"{pluralize(backup.key_count.keys, 'key')}, {taken}" if backup.key_count else taken

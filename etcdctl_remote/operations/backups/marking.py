@@ -1,0 +1,51 @@
+"""Mark the backups that a rebuild concerns, in every location, so that all folders learn of it.
+
+The marks are stored before the data changes, because a killed run may be finished by another task. A location that fails
+only gives a warning: it must not hold up a repair.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from ...backups.listing import read_listing
+from ...backups.manifest import Manifest
+from ...backups.marks import Mark, store_mark
+from ...backups.open import open_backup_store
+from ...backups.provenance import read_provenance
+from ...engine.rollout.restore_state import RestoreNote
+from ...engine.session.session import Session
+from ...errors import Problem
+
+
+def mark_undone(session: Session, note: RestoreNote) -> None:
+    """Mark the backups that have the data which the undo of this run replaces."""
+
+    def mark_of(backup: Manifest) -> Mark | None:
+        if note.cluster_id and backup.cluster_id == note.cluster_id:
+            return Mark.UNDONE
+        return Mark.RESTORE_UNDONE if backup.name == note.backup else None
+
+    _mark(session, mark_of, "its newest backup may have the undone data. Afterwards, run `backup`")
+
+
+def mark_given_up(session: Session, name: str) -> None:
+    """Mark the backup `name`, which is newer than the data that a recovery keeps."""
+
+    def mark_of(backup: Manifest) -> Mark | None:
+        return Mark.GIVEN_UP if backup.name == name else None
+
+    _mark(session, mark_of, f"pruning may delete {name} there. Keep a copy of it")
+
+
+def _mark(session: Session, mark_of: Callable[[Manifest], Mark | None], if_failed: str) -> None:
+    cluster = session.cluster
+    provenance = read_provenance(cluster)
+    for place in cluster.backup.to:
+        try:
+            store = open_backup_store(place, cluster.source, session.ui.password)
+            for backup in read_listing(store, cluster.name, provenance).manifests:
+                if mark := mark_of(backup):
+                    store_mark(store, backup.name, mark)
+        except Problem as problem:
+            session.ui.warn(f"{problem.what}. This run is not recorded in that location, so {if_failed}")
