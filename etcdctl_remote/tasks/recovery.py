@@ -13,7 +13,7 @@ from invoke.context import Context
 from ..engine.session.cache import work_folder
 from ..engine.session.task_policy import rebuild_policy, upkeep_policy
 from ..errors import UsageError
-from ..values.dangers import parse_allowed
+from .runner.allow import parse_allowed
 from .runner.flags import choose_inventory, helps
 from .runner.running import ChangeFlags, changing, consent_on, run_and_report, screen, user_interface
 

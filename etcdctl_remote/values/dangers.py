@@ -11,8 +11,6 @@ from __future__ import annotations
 from collections.abc import Iterable
 from enum import StrEnum
 
-from ..errors import UsageError
-from . import untrusted
 from .codes import Coded
 
 
@@ -76,19 +74,3 @@ def circumstances(dangers: Iterable[Danger]) -> tuple[Circumstance, ...]:
 
 def allow_flags(codes: Iterable[Circumstance]) -> str:
     return " ".join(f"--allow {code}" for code in codes)
-
-
-def parse_allowed(words: Iterable[str]) -> frozenset[Circumstance]:
-    """Read the values of `--allow`."""
-    return frozenset(map(_parse_code, words))
-
-
-def _parse_code(word: str) -> Circumstance:
-    try:
-        return Circumstance(word)
-    except ValueError:
-        raise UsageError(
-            f"--allow {untrusted.line(word)}: no danger that needs this flag has that code; nothing was changed",
-            "a dry run lists the codes that its plan needs; give the flag once for each. "
-            f"These are all codes: {', '.join(Circumstance)}",
-        ) from None

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from etcdctl_remote import errors
 from etcdctl_remote.engine.session.consent import Consent
 from etcdctl_remote.plan.step import Plan
-from etcdctl_remote.values.dangers import parse_allowed
+from etcdctl_remote.tasks.runner.allow import parse_allowed
 
 
 class NoTerminal:

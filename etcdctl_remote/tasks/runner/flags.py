@@ -24,8 +24,8 @@ from invoke.tasks import Task
 
 from ...console.terminal.std_streams import ensure_streams
 from ...errors import BadInventory, Failed, Interrupted, LeftAtQuestion, Problem, UsageError, unwrap_interrupt
-from ...values.dangers import parse_allowed
 from ...values.secret import redact
+from .allow import parse_allowed
 from .inventory_choice import ENVIRONMENT, choose_inventory
 from .last_lines import ending_with_unfinished
 from .printed_commands import commands, remember_inventory

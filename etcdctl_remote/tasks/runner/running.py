@@ -18,7 +18,7 @@ from invoke.exceptions import Exit
 
 from ...engine.session.task_policy import StoreUse, TaskPolicy, read_policy
 from ...engine.session.user_interface import UserInterface
-from ...values.dangers import parse_allowed
+from .allow import parse_allowed
 from .deferred import Deferred
 from .flags import ShortFlagTask, choose_inventory, command
 from .last_lines import remember_unfinished
