@@ -209,7 +209,7 @@ def test_foreign_version_1_and_garbage_crls_are_refused(store: Store, cluster: C
 
 
 def test_crl_flag_is_set_only_when_a_crl_exists(store: Store, cluster: ClusterSpec) -> None:
-    """A member restarts when its digest changes. The first list adds a flag, and so changes it. A longer list does not."""
+    """A member restarts when its digest changes. Each new list changes it, because open connections must end."""
     node = cluster.nodes[0]
     membership_with = partial(Membership, "token", "existing")  # takes the node's certificate files
     before = load_generation(store).node_files("n1")
@@ -229,7 +229,7 @@ def test_crl_flag_is_set_only_when_a_crl_exists(store: Store, cluster: ClusterSp
         return host_spec(cluster, node, membership_with(files), Platform()).digest
 
     assert digest(before) != digest(first)  # the first list for clients
-    assert digest(first) == digest(second)  # a longer one
+    assert digest(first) != digest(second)  # a longer one
     assert digest(second) != digest(third)  # the first list for peers
 
     listed = {
