@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 from invoke.exceptions import Exit
 
+from etcdctl_remote.backups.spool import spool
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.tasks.runner.flags import report_problems
 from etcdctl_remote.tasks.runner.open_session import open_journal
@@ -56,7 +57,7 @@ def journal_entries(folder: Path) -> list[dict[str, object]]:
 
 
 @needs_ssh
-@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT, signal.SIGHUP])
 def test_terminated_task_exits_130_and_is_journaled(
     number: signal.Signals, silent_server: socket.socket, folder: Path
 ) -> None:
@@ -136,6 +137,23 @@ def test_interrupt_while_a_class_is_made_is_not_called_a_bug(folder, capsys):
     assert ended.value.code == exit_codes.INTERRUPTED
     assert journal_entries(folder)[-1]["exit"] == exit_codes.INTERRUPTED
     assert "Traceback" not in capsys.readouterr().err
+
+
+def test_a_closed_terminal_removes_the_spool_unless_the_run_is_under_nohup(tmp_path: Path) -> None:
+    def hang_up_during_backup() -> None:
+        with interrupt_on_sigterm(), spool(tmp_path) as folder:
+            (folder / "snapshot.db").write_text("plain")
+            signal.raise_signal(signal.SIGHUP)
+
+    former_handler = signal.signal(signal.SIGHUP, signal.SIG_IGN)
+    try:
+        hang_up_during_backup()
+        signal.signal(signal.SIGHUP, signal.SIG_DFL)
+        with pytest.raises(KeyboardInterrupt):
+            hang_up_during_backup()
+    finally:
+        signal.signal(signal.SIGHUP, former_handler)
+    assert list(tmp_path.iterdir()) == []
 
 
 def test_sigterm_interrupts_even_when_sigint_is_ignored() -> None:

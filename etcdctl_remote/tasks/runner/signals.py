@@ -1,4 +1,4 @@
-"""Ctrl-C and SIGTERM: both end a task in the same way, wherever they arrive."""
+"""Ctrl-C, SIGTERM and SIGHUP: all end a task in the same way, wherever they arrive."""
 
 from __future__ import annotations
 
@@ -13,15 +13,17 @@ from types import CodeType, FrameType
 
 from ...local.background import start_thread
 
+TERMINATING = (signal.SIGTERM, signal.SIGHUP)
+"""By default, these end a program without any cleanup. SIGHUP comes when the terminal is closed."""
 SAME_SIGNAL_SECONDS = 0.5
-"""A second SIGTERM within this many seconds counts as the same signal."""
+"""A second such signal within this many seconds counts as the same signal."""
 RESEND_SECONDS = 0.02
 """Seconds after which a dropped interrupt is sent again."""
 
 
 @contextmanager
 def interrupt_on_sigterm() -> Iterator[None]:
-    """Make SIGTERM act like Ctrl-C: report it, record it in the journal, and release the locks.
+    """Make SIGTERM and SIGHUP act like Ctrl-C: report it, record it, release the locks, and remove temporary files.
 
     As with Ctrl-C, a second signal stops the program at once. But `timeout` sends SIGTERM to both the
     process and its group, so two signals in quick succession count as one.
@@ -34,7 +36,8 @@ def interrupt_on_sigterm() -> Iterator[None]:
         return
     main_thread = threading.get_ident()
     former_hook = sys.unraisablehook
-    handles_sigterm = signal.getsignal(signal.SIGTERM) is signal.SIG_DFL  # leave another's handler alone
+    # Leave another's handler alone, and a signal that is ignored, as under `nohup`.
+    handled = [number for number in TERMINATING if signal.getsignal(number) is signal.SIG_DFL]
     signal_times: list[float] = []
     ended = threading.Event()
 
@@ -53,7 +56,7 @@ def interrupt_on_sigterm() -> Iterator[None]:
         while _is_executing(main_thread, on_unraisable.__code__):  # the hook would drop the interrupt too
             time.sleep(RESEND_SECONDS)
         signal_times.clear()  # or the new signal would count as a duplicate
-        signal.pthread_kill(main_thread, signal.SIGTERM if handles_sigterm else signal.SIGINT)
+        signal.pthread_kill(main_thread, handled[0] if handled else signal.SIGINT)
 
     def on_unraisable(unraisable: sys.UnraisableHookArgs) -> None:
         if unraisable.exc_type is not KeyboardInterrupt:
@@ -62,16 +65,16 @@ def interrupt_on_sigterm() -> Iterator[None]:
         stack.callback(start_thread("interrupt-again", resend_interrupt).join)  # `stack` is opened below
         stack.callback(ended.set)  # runs before the join: a task that has ended needs no signal
 
-    if handles_sigterm:
-        signal.signal(signal.SIGTERM, on_sigterm)
+    for number in handled:
+        signal.signal(number, on_sigterm)
     sys.unraisablehook = on_unraisable
     try:
         with ExitStack() as stack:
             yield
     finally:
         sys.unraisablehook = former_hook
-        if handles_sigterm:
-            signal.signal(signal.SIGTERM, signal.SIG_DFL)
+        for number in handled:
+            signal.signal(number, signal.SIG_DFL)
 
 
 def _is_executing(thread: int, code: CodeType) -> bool:
