@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from ...etcd_api.stream import PROBE_USER
 from ...values import untrusted
 from ..member.log_entry import LogEntry
-from ..member.log_secrets import without_secrets
+from ..member.log_secrets import is_shell_trace, without_secrets
 
 FATAL = ("fatal", "panic", "dpanic")
 _USUAL = {"level", "ts", "logger", "caller", "msg", "error", "reason", "stacktrace"}
@@ -104,7 +104,7 @@ def last_starts(journal: Iterable[str]) -> list[list[Line]]:
 
 
 def parse(entry: str) -> Line | None:
-    """Read one journal entry; None if it carries no message, or only tells of our own test login."""
+    """Read one journal entry; None if it has no message, only tells of our own test login, or is a shell's trace."""
     try:
         record = json.loads(entry)
         message = record["MESSAGE"]
@@ -113,7 +113,7 @@ def parse(entry: str) -> Line | None:
         at = untrusted.digits(record.get("__REALTIME_TIMESTAMP", "0")) / 1e6
     except (ValueError, LookupError, TypeError, RecursionError):
         return None
-    if not (message and isinstance(message, str)) or PROBE_USER in message:
+    if not (message and isinstance(message, str)) or PROBE_USER in message or is_shell_trace(message):
         return None
     message = without_secrets(message)
     start = str(record.get("_SYSTEMD_INVOCATION_ID") or "")

@@ -29,6 +29,8 @@ _UNIT_LINE = re.compile(r"""^(/\S+:[0-9]+: .*?(?:: |specifiers in | ['"][\w-]*(?
 _FLAG = re.compile(r"""(?<![\w-])(?:--?([a-z][\w-]{0,99})[= ]|(password):)""")  # --NAME=, -NAME or password:
 _REJECTED_VALUE = re.compile(r'(?<=invalid value ").{0,300}(?=" for (?:flag )?-?([\w-]+))')
 _URL_PATH = re.compile(r"""(https?://[^/\s"']+/)[^\s"']+""")
+_SHELL_TRACE = re.compile(r"\++[ \w/.(]")
+"""How a line of `set -x` begins, also with a prompt such as `+start.sh:3:`. Any of its words may be a password."""
 _WITH_TOKEN = ("path", "key", "memberKey", "clusterSizeKey", "membersKeyPrefix")
 """The fields of the log in which etcd's cluster discovery repeats its token."""
 _SECRET_WORDS = re.compile("password|secret|token")
@@ -36,6 +38,8 @@ _SECRET_WORDS = re.compile("password|secret|token")
 
 def without_secrets(message: str) -> str:
     """Return a message of the log, which may be etcd's JSON, with `…` in the place of each secret."""
+    if is_shell_trace(message):
+        return f"+ {HIDDEN}"
     if not _MAY_HAVE_SECRET.search(message):
         return message
     with suppress(ValueError, RecursionError):
@@ -45,6 +49,10 @@ def without_secrets(message: str) -> str:
                 return message
             return json.dumps(shown, separators=(",", ":"), ensure_ascii=False)
     return _in_text(message, of_discovery="discovery" in message.lower())
+
+
+def is_shell_trace(message: str) -> bool:
+    return bool(_SHELL_TRACE.match(message))
 
 
 def is_shown(flag: str) -> bool:

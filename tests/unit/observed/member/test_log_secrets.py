@@ -31,7 +31,7 @@ WITH_SECRET = {
     "unrecognized environment variable ETCD_root_pw=hunter2": "ETCD_root_pw=…",
     "/etc/e.service:7: Unknown key 'etcdctl --user root:hunter2 --a' in section [Service], ignoring.": "key 'etcdctl…",
     "/etc/e.service:7: Failed to resolve unit specifiers in root:hunter%z": "unit specifiers in …",
-    "+ etcdctl --user root:hunter2 get a": "etcdctl --user …",
+    "failed: etcdctl --user root:hunter2 get a": "etcdctl --user …",
     'request "name:root password:hunter2" took too long': "password:…",
     zap("peers", urls=["https://me:hunter2@n1.test"]): "n1.test",
     "etcd --discovery-token hunter2 --name n1": "--discovery-token …",
@@ -50,6 +50,14 @@ def test_a_secret_is_hidden_and_its_name_is_kept(message, kept):
     cleaned = parse(json.dumps({"MESSAGE": message})).text
     assert "hunter" not in cleaned
     assert kept in cleaned
+
+
+@pytest.mark.parametrize(
+    "trace", ["+ fetch-key admin hunter2", "++ echo hunter2", "+start.sh:3: login hunter2"]
+)
+def test_a_shell_trace_is_no_evidence_and_the_log_shows_none_of_its_words(trace):
+    assert parse(json.dumps({"MESSAGE": trace})) is None
+    assert without_secrets(trace) == "+ …"
 
 
 @pytest.mark.parametrize(
