@@ -31,6 +31,8 @@ class Command:
     """Seconds for the whole command, connection trouble included."""
     secret: bool = False
     """Whether the command is given keys or passwords. It is then refused where sudo would record them."""
+    prints_secret: bool = False
+    """Whether its output may hold keys or passwords. It is then refused where sudo would record that."""
     detects_log: bool = False
     """Whether the script is told what its input and output were before sudo, to see if sudo records them (`sudo_log`)."""
 

@@ -33,7 +33,7 @@ from .sudo import (
     stream_script,
     sudo_error,
 )
-from .sudo_log import DETECT_RECORDING, parse_recording
+from .sudo_log import RECORDS_OUTPUT, Recording, read_recording
 from .tunnels import SshListener, SshTunnel
 
 GRACE = 3.0
@@ -57,7 +57,7 @@ class SshHost:
     """Whether root needs sudo here; False for a login as root."""
     _resolver: Resolver = field(default_factory=Resolver)
     _mode: Mode | None = None  # whether sudo needs a password (`password`) or not (`free`); None until known
-    _unrecorded: bool = False  # whether sudo was seen not to record its input
+    _recording: Recording | None = None  # what sudo records; None until known
 
     def run(
         self,
@@ -173,12 +173,17 @@ class SshHost:
             raise
 
     def refuse_recorded(self) -> None:
-        if self._unrecorded or not self.sudo:
-            return
-        recorded = parse_recording(self.run(DETECT_RECORDING).text.splitlines())
-        if recorded and recorded.records_input:
-            raise Refused(f"{self.name}: {recorded}", recorded.fix)
-        self._unrecorded = True
+        if (recording := self._read_recording()).records_input:
+            raise Refused(f"{self.name}: {recording}", recording.fix)
+
+    def _refuse_recorded_output(self) -> None:
+        if (recording := self._read_recording()).records_output:
+            raise Refused(f"{self.name}: {RECORDS_OUTPUT}", recording.fix)
+
+    def _read_recording(self) -> Recording:
+        if self._recording is None:
+            self._recording = read_recording(self) if self.sudo else Recording()
+        return self._recording
 
     def dial(self, address: str, port: int, timeout: float) -> Tunnel:
         with log_work(self.name, f"connect to {address} port {port}"):
@@ -216,6 +221,8 @@ class SshHost:
             return self._start(command, script_text, "plain", limit)
         if command.secret:
             self.refuse_recorded()
+        if command.prints_secret:
+            self._refuse_recorded_output()
         if self._mode == "free":
             return self._start(command, script_text, "free", limit)
         if self._mode == "password":

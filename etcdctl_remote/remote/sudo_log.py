@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from .. import scripts
-from .host import Command
+from .host import Command, Host
 from .sudo import SUDOERS, sudoers_name
 
 DETECT_RECORDING = Command(
@@ -19,6 +19,10 @@ DETECT_RECORDING = Command(
     about="check whether sudo records input and output",
     writes=False,
     detects_log=True,
+)
+
+RECORDS_OUTPUT = (
+    "sudo records the output of commands on this host (`log_output`), so its log would contain private keys"
 )
 
 
@@ -36,10 +40,18 @@ class Recording:
             return "sudo records the input of commands on this host, so its log would contain private keys and passwords"
         return "sudo records the output of commands on this host, so its log would contain the data of every backup"
 
+    def __bool__(self) -> bool:
+        return self.records_input or self.records_output
+
     @property
     def fix(self) -> str:
         rule = self.rule.replace('"', '\\"')
         return f"on the host, run `sudo sh -c 'echo \"{rule}\" >>{SUDOERS}'`"
+
+
+def read_recording(host: Host) -> Recording:
+    """Ask a host what its sudo records. The result is false if that is nothing."""
+    return parse_recording(host.run(DETECT_RECORDING).text.splitlines()) or Recording()
 
 
 def parse_recording(lines: Iterable[str]) -> Recording | None:

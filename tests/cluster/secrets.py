@@ -10,6 +10,7 @@ import shutil
 import stat
 import tarfile
 import tempfile
+import zlib
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -27,6 +28,7 @@ from etcdctl_remote.lab.model import Lab, LabNode, each
 FOLDERS = ("/tmp", "/var/tmp", "/run", "/dev/shm", "/root", "/home", "/var/log")
 """The folders that are searched on a node besides etcd's own, for files of up to 1 MiB. The last three take 15 ms."""
 CONFIG = "/etc/etcd"
+SUDO_LOG = "/var/log/sudo-io/"
 ANY_PRIVATE_KEY = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY-----")
 """Matches any private key in PEM, also one that is not ours."""
 WINDOW = 16
@@ -198,9 +200,24 @@ def complaints(scan: NodeScan, keys: Keys) -> Iterator[str]:
                 yield f"{path} has the key of a CA"
         elif _leaks_key(Path(path), content, keys):
             yield f"{path} has a private key"
+    if keys.shown_in(sudo_log(scan)):
+        yield "sudo's log has a private key"
     if keys.shown_in(scan.journal):
         yield "the systemd journal has a private key"
     yield from wrong_rights(scan.modes)
+
+
+def sudo_log(scan: NodeScan) -> bytes:
+    """Return the input and output that sudo has recorded. Our scripts send files as base64, so that is decoded too."""
+    logs = [content for path, content in scan.files.items() if path.startswith(SUDO_LOG)]
+    text = b"\n".join(map(_inflate, logs))
+    decoded = (base64.b64decode(run[: len(run) // 4 * 4]) for run in _BASE64.findall(text))
+    return b"\n".join((text, *decoded))
+
+
+def _inflate(content: bytes) -> bytes:
+    """Unpack a file if it is in gzip's format, also one that is still being written."""
+    return zlib.decompressobj(wbits=31).decompress(content) if content.startswith(b"\x1f\x8b") else content
 
 
 def _leaks_key(path: Path, content: bytes, keys: Keys) -> bool:

@@ -182,6 +182,17 @@ def test_secret_is_refused_when_sudo_logs_input(hosts_with_sudo: HostsWithSudo, 
     assert b"PRIVATE" not in log
 
 
+def test_a_key_is_not_read_when_sudo_logs_output(hosts_with_sudo: HostsWithSudo, tmp_path: Path) -> None:
+    (host,) = hosts_with_sudo("records-output")
+    assert host.run(Command("echo plain")).text == "plain\n"
+    with pytest.raises(Refused, match=r"n1: sudo records the output .*log_output") as caught:
+        host.run(Command("echo PRIVATE", prints_secret=True))
+    assert "NOLOG_OUTPUT" in caught.value.hint
+    log = (tmp_path / "log").read_bytes()
+    assert b"plain" in log
+    assert b"PRIVATE" not in log
+
+
 def test_a_plan_with_keys_is_refused_before_its_first_step(hosts_with_sudo: HostsWithSudo) -> None:
     fleet = Fleet({host.name: host for host in hosts_with_sudo("records", "n1", "n2")})
 

@@ -51,6 +51,8 @@ def read_files(
 ) -> dict[str, bytes]:
     """Read files by absolute path: whole, only their PEM certificates, or just `yes` if they exist. Skip unreadable ones."""
     values = (*reader.arguments, part, *paths)
-    command = Command(scripts.load("attach/read"), values, "read etcd's files", writes=False, secret=secret)
+    command = Command(
+        scripts.load("attach/read"), values, "read etcd's files", writes=False, prints_secret=secret
+    )
     contents = map(untrusted.from_base64, host.run(command).text.split("\n") if paths else ())
     return {path: content for path, content in zip(paths, contents, strict=False) if content}

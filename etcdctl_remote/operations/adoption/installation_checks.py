@@ -17,7 +17,7 @@ from ...desired.inventory.other_installation import advise_both_ways
 from ...desired.layout import Layout
 from ...engine.installation.discovery.certificate_files import KIND_OF_PORT
 from ...engine.rollout.checks import host_setup
-from ...errors import BadInventory, Refused, message_without_host
+from ...errors import BadInventory, Refused
 from ...observed.observe import Question, observe
 from ...observed.state import ClusterState, HostState
 from ...pki.from_nodes import authority_of
@@ -25,8 +25,8 @@ from ...pki.inspect import lacking_names
 from ...pki.profiles import node_profiles
 from ...remote.fleet import Fleet
 from ...remote.host import Host
+from ...remote.sudo_log import RECORDS_OUTPUT, read_recording
 from ...values.codes import Coded, code_of
-from ..certificates.from_hosts import refuse_logged_output
 from .describe import LOCAL, describe, differences, own_entry
 from .forced_start import find_forced_start
 from .host_progress import log_linked, old_unit
@@ -228,11 +228,8 @@ def _host_obstacles(cluster: ClusterSpec, host: Host, etcd: RunningEtcd) -> Iter
     yield from _release_obstacles(etcd, host_state)
     if forced := find_forced_start(host, etcd.unit, etcd.files()):
         yield f"{forced}: remove that setting"
-    try:
-        if etcd.certificates.leaves:
-            refuse_logged_output(host)
-    except Refused as refusal:
-        yield f"{message_without_host(host.name, refusal)}: {refusal.hint}"
+    if etcd.certificates.leaves and (recording := read_recording(host)).records_output:
+        yield f"{RECORDS_OUTPUT}: {recording.fix}"
 
 
 def _release_obstacles(etcd: RunningEtcd, host_state: HostState) -> Iterator[str]:

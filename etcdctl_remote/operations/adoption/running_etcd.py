@@ -183,10 +183,12 @@ def _with_access(host: Host, running: RunningEtcd) -> RunningEtcd:
     return replace(running, certificates=files, why_unasked=tuple(reasons))
 
 
-def read_files(host: Host, pid: int, paths: Sequence[str]) -> list[bytes]:
+def read_files(host: Host, pid: int, paths: Sequence[str], *, secret: bool = False) -> list[bytes]:
     """Read files as the user of a process; ValueError if it cannot read one."""
     about = "read the files of the running etcd"
-    command = Command(scripts.load("adoption/read"), (str(pid), *paths), about=about, writes=False)
+    command = Command(
+        scripts.load("adoption/read"), (str(pid), *paths), about, writes=False, prints_secret=secret
+    )
     contents = [untrusted.from_base64(line) or b"" for line in host.run(command).text.split("\n")]
     contents += [b""] * len(paths)  # in case the answer has too few lines
     if unreadable := [path for path, content in zip(paths, contents, strict=False) if not content]:

@@ -11,7 +11,7 @@ from ...observed.connectivity.setup import Url, public
 from ...observed.diagnosis.finding import Clue, Layer, StatusFinding
 from ...observed.member.auth import user_names
 from ...remote.host import Host
-from ...remote.sudo_log import DETECT_RECORDING, parse_recording
+from ...remote.sudo_log import read_recording
 from ...values.quantities import join_words
 from .application import ApplicationResult, check_application
 from .endpoints import ApplicationHost, EndpointTrial
@@ -71,7 +71,7 @@ def _fault_for_any_client(host: ApplicationHost, trial: EndpointTrial) -> Client
 
 def _find_programs(host: Host) -> tuple[list[FoundProgram], list[str]]:
     """Return the applications, and what could not be tried. Their passwords must not get into sudo's log."""
-    if recorded := parse_recording(host.run(DETECT_RECORDING).text.splitlines()):
+    if recorded := read_recording(host):
         return [], [
             f"an application's settings, because sudo would record their passwords. To allow it, {recorded.fix}"
         ]

@@ -119,7 +119,7 @@ class FoundProgram:
 
 def find_programs(host: Host) -> list[FoundProgram]:
     about = "look for Patroni and kube-apiserver"
-    command = Command(scripts.load("applications/find"), _FOLDERS, about, writes=False, secret=True)
+    command = Command(scripts.load("applications/find"), _FOLDERS, about, writes=False, prints_secret=True)
     return parse(host.run(command).text)
 
 

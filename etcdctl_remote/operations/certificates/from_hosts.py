@@ -33,7 +33,6 @@ from ...pki.from_nodes import NAMES, Files
 from ...pki.generation import Generation
 from ...pki.store import Store
 from ...remote.host import Command, Host
-from ...remote.sudo_log import DETECT_RECORDING, parse_recording
 from . import expired_ca
 from .restore import signing_key_file, staging_store, swap_in
 
@@ -134,14 +133,6 @@ def read_generation(session: Session, hosts: Mapping[str, HostState]) -> Generat
     return from_nodes.rebuild_generation(session.cluster, token, files)
 
 
-def refuse_logged_output(host: Host) -> None:
-    """Refuse to read private keys on a host where sudo logs what commands print."""
-    sudo_log = parse_recording(host.run(DETECT_RECORDING).text.splitlines())
-    if sudo_log and sudo_log.records_output:
-        problem = "sudo logs the output of commands on this host, so the private keys would end up in its log"
-        raise Refused(f"{host.name}: {problem}", sudo_log.fix)
-
-
 def _require_one_token(session: Session, hosts: Mapping[str, HostState]) -> str:
     tokens = {name: token for name, host in hosts.items() if (token := host.token)}
     if not tokens:
@@ -173,11 +164,12 @@ def _read_hosts(
     """Return each host's files, and the reason for each host that gave none. Raise if no host gave any."""
 
     def read_files(host: Host) -> Files:
-        refuse_logged_output(host)
         config = hosts[host.name].installed
         place = (config.paths if config else Layout(config="")).certificates
         about = f"read the certificates in {place}"
-        command = Command(scripts.load("observe/read_files"), (place, *NAMES), about=about, writes=False)
+        command = Command(
+            scripts.load("observe/read_files"), (place, *NAMES), about, writes=False, prints_secret=True
+        )
         files = _parse_files(host.name, host.run(command).text)
         from_nodes.refuse_unreadable(host.name, files)
         return files

@@ -33,7 +33,6 @@ from etcdctl_remote.pki.generation import State
 from etcdctl_remote.pki.profiles import Kind, node_profiles
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.host import Command, Result
-from etcdctl_remote.remote.sudo_log import DETECT_RECORDING
 from etcdctl_remote.values.secret import Secret
 from tests import exit_codes
 from tests.simulation.cluster import Crash
@@ -266,8 +265,7 @@ class HostWithFiles:
         self.files = files
 
     def run(self, command: Command) -> Result:
-        if command is DETECT_RECORDING:  # asks whether sudo logs the output
-            return Result(exit=0, stdout=b"", stderr=b"")
+        assert command.prints_secret  # so it is refused where sudo records the output
         if self.files is None:
             raise CommandFailed(self.name, command.about, exit_status=1, stderr="cd: no such directory")
         lines = (f"{name}|{b64encode(content).decode()}" for name, content in self.files.items())
