@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from .manifest import Manifest
-from .marks import Mark, Marks, marked
+from .marks import BackupMark, Marks, marked
 
 
 def find_given_up(newest_first: Sequence[Manifest], marks: Marks) -> list[Manifest]:
     """List the sides that `recover` has saved, the newer backups that it has passed over, and the ends of lost histories."""
-    passed_over = marked(marks, Mark.GIVEN_UP)
+    passed_over = marked(marks, BackupMark.GIVEN_UP)
     by_recover = [backup for backup in newest_first if backup.is_side or backup.name in passed_over]
     return [*by_recover, *_doubted_before_rebuild(newest_first)]
 

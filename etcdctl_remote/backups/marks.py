@@ -14,7 +14,7 @@ from pathlib import Path
 from .store import BackupStore
 
 
-class Mark(StrEnum):
+class BackupMark(StrEnum):
     """The suffixes of marks. Backup locations store them: never change one."""
 
     ACCEPTED = "accepted"
@@ -30,21 +30,21 @@ class Mark(StrEnum):
         return f"{backup}.{self}"
 
 
-Marks = Mapping[str, Collection[Mark]]
+Marks = Mapping[str, Collection[BackupMark]]
 """The marks of backups, by the backup's name. Backups without a mark are left out."""
 
 
 def find_marks(files: Collection[str], backups: Iterable[str]) -> Marks:
-    marks = {backup: [mark for mark in Mark if mark.file_of(backup) in files] for backup in backups}
+    marks = {backup: [mark for mark in BackupMark if mark.file_of(backup) in files] for backup in backups}
     return {backup: found for backup, found in marks.items() if found}
 
 
-def marked(marks: Marks, mark: Mark) -> set[str]:
+def marked(marks: Marks, mark: BackupMark) -> set[str]:
     """Name the backups that have this mark."""
     return {backup for backup, found in marks.items() if mark in found}
 
 
-def store_mark(store: BackupStore, backup: str, mark: Mark) -> None:
+def store_mark(store: BackupStore, backup: str, mark: BackupMark) -> None:
     """Mark a backup. It is safe to do that twice."""
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder) / mark.file_of(backup)

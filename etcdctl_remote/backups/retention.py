@@ -27,7 +27,7 @@ from . import order
 from .given_up import find_given_up
 from .losses import is_recent, recent_losses
 from .manifest import Manifest
-from .marks import Mark, Marks, marked
+from .marks import BackupMark, Marks, marked
 
 PERIODS = {"hourly": "%Y-%m-%d %H", "daily": "%Y-%m-%d", "weekly": "%G-%V", "monthly": "%Y-%m"}
 """For each kind of period, a date format. Backups whose formatted dates are equal are in the same period."""
@@ -121,7 +121,7 @@ def _around_losses(newest_first: list[Manifest], now: datetime) -> _KeptByReason
 
 def _by_decisions(newest_first: list[Manifest], marks: Marks, now: datetime) -> _KeptByReason:
     """Keep what was given up. Keep the last accepted backup as long as those around a loss, whose doubt it ends."""
-    accepted_names = marked(marks, Mark.ACCEPTED)
+    accepted_names = marked(marks, BackupMark.ACCEPTED)
     accepted = [backup for backup in newest_first if backup.name in accepted_names and is_recent(backup, now)]
     return {GIVEN_UP: find_given_up(newest_first, marks), ACCEPTED: accepted[:1]}
 

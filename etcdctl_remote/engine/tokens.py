@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ..desired.inventory.abilities import allows
 from ..desired.layout import Layout
 from ..observed.state import ClusterState
 from ..plan.step import LossNote, Plan
@@ -56,8 +57,9 @@ def auth_ends(session: Session, *, in_backup: bool | None) -> Iterator[Danger]:
     """Yield a danger if new data turns auth off, and the inventory neither asks for that nor turns it on again."""
     if session.cluster.auth is None and in_backup is False and auth_seen_enabled(session):
         opened = "etcd's auth is on now, but off in the backup, so every client will have access to all keys"
-        fix = ". To keep it on, set `auth: true` in the inventory first" if session.cluster.managed else ""
-        yield Danger(Circumstance.LETS_IN, opened + fix)
+        if allows(session.cluster, "deploy"):
+            opened += ". To keep it on, set `auth: true` in the inventory first"
+        yield Danger(Circumstance.LETS_IN, opened)
 
 
 def stale_tokens(session: Session, state: ClusterState, *, in_backup: bool | None) -> Plan:

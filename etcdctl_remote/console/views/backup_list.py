@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from ...backups.manifest import Manifest
-from ...backups.marks import Mark
+from ...backups.marks import BackupMark
 from ...backups.retention import ALWAYS, GIVEN_UP, Decision
 from ...local.installed import page
 from ...operations.backups.list import Listings, StoreListing
@@ -22,7 +22,7 @@ from ..terminal.tables import Cell, Table
 
 MAX_NAMED_UNVERIFIED = 3
 HEADINGS = ("BACKUP", ">AGE", ">SIZE", ">REVISION", ">KEYS", "DRILLED", "KEPT FOR")
-UNDONE = frozenset({Mark.UNDONE, Mark.RESTORE_UNDONE})
+UNDONE = frozenset({BackupMark.UNDONE, BackupMark.RESTORE_UNDONE})
 VERSIONED = (
     "this bucket keeps old versions: deleting only hides a backup, even a locked one, and frees no space; "
     f'see {page("docs/backups.md")}, "Versioned buckets"'

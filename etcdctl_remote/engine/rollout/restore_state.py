@@ -27,7 +27,7 @@ from datetime import datetime
 from urllib.parse import quote, unquote
 
 from ...desired.host.identity import Identity
-from ...desired.inventory.abilities import has_store
+from ...desired.inventory.abilities import allows, has_store
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.value_checks import NAME
 from ...errors import Refused, Unreachable
@@ -298,7 +298,7 @@ def advice(note: RestoreNote) -> str:
 
 def finishing_task(cluster: ClusterSpec, note: RestoreNote) -> str:
     """Name the task that does what is left of a run whose data is in place."""
-    return "deploy" if note.done and cluster.managed else "start"
+    return "deploy" if note.done and allows(cluster, "deploy") else "start"
 
 
 def advise_rerun(note: RestoreNote) -> str:

@@ -16,7 +16,7 @@ from functools import cached_property
 from ...backups.cloud import Bucket
 from ...backups.listing import manifest_files, read_best_manifest, read_listing
 from ...backups.manifest import Manifest, NoManifest
-from ...backups.marks import Mark
+from ...backups.marks import BackupMark
 from ...backups.order import newest_first
 from ...backups.provenance import Provenance
 from ...backups.store import BackupStore
@@ -126,7 +126,7 @@ class Catalog:
     """The stores that did not respond."""
     without_manifest: dict[str, str] = field(default_factory=dict)
     """Files that may be backups, and why a store has no usable manifest of them."""
-    marks: dict[str, set[Mark]] = field(default_factory=dict)
+    marks: dict[str, set[BackupMark]] = field(default_factory=dict)
     """The marks that any store has, by the backup's name."""
     use: BackupUse = WHOLE_RESTORE
 

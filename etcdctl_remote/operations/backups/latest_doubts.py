@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from ...backups.losses import describe_fewer_keys, recent_losses
 from ...backups.manifest import Manifest
-from ...backups.marks import Mark, Marks, marked
+from ...backups.marks import BackupMark, Marks, marked
 from ...errors import Refused, mark_unchanged
 from ...values.codes import Coded
 from ...values.quantities import pluralize
@@ -41,11 +41,11 @@ WHOLE_RESTORE = BackupUse()
 def refuse_doubtful(newest_first: Sequence[Manifest], marks: Marks, use: BackupUse) -> None:
     """Refuse the first of these backups, if there is a doubt. The others are all that were taken before it."""
     newest = newest_first[0]
-    undone = marked(marks, Mark.UNDONE)
+    undone = marked(marks, BackupMark.UNDONE)
     kept_history = [backup for backup in newest_first if not (backup.is_side or backup.name in undone)]
     if newest.name in undone:
         raise _undone(newest, [backup for backup in kept_history if backup.counts][:1], use)
-    if newest.name in marked(marks, Mark.RESTORE_UNDONE):
+    if newest.name in marked(marks, BackupMark.RESTORE_UNDONE):
         raise _undone(newest, [], use)
     losses = recent_losses(list(_since_acceptance(kept_history, marks)), newest.taken_at)
     if fuller := [loss.before for loss in losses if describe_fewer_keys(loss.before, newest)]:
@@ -53,7 +53,7 @@ def refuse_doubtful(newest_first: Sequence[Manifest], marks: Marks, use: BackupU
 
 
 def _since_acceptance(newest_first: Sequence[Manifest], marks: Marks) -> Iterator[Manifest]:
-    accepted = marked(marks, Mark.ACCEPTED)
+    accepted = marked(marks, BackupMark.ACCEPTED)
     for backup in newest_first:
         yield backup
         if backup.name in accepted:

@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 from ...backups.listing import read_listing
 from ...backups.manifest import Manifest
-from ...backups.marks import Mark, store_mark
+from ...backups.marks import BackupMark, store_mark
 from ...backups.open import open_backup_store
 from ...backups.provenance import read_provenance
 from ...engine.rollout.restore_state import RestoreNote
@@ -21,10 +21,10 @@ from ...errors import Problem
 def mark_undone(session: Session, note: RestoreNote) -> None:
     """Mark the backups that have the data which the undo of this run replaces."""
 
-    def mark_of(backup: Manifest) -> Mark | None:
+    def mark_of(backup: Manifest) -> BackupMark | None:
         if note.cluster_id and backup.cluster_id == note.cluster_id:
-            return Mark.UNDONE
-        return Mark.RESTORE_UNDONE if backup.name == note.backup else None
+            return BackupMark.UNDONE
+        return BackupMark.RESTORE_UNDONE if backup.name == note.backup else None
 
     _mark(session, mark_of, "its newest backup may have the undone data. Afterwards, run `backup`")
 
@@ -32,13 +32,13 @@ def mark_undone(session: Session, note: RestoreNote) -> None:
 def mark_given_up(session: Session, name: str) -> None:
     """Mark the backup `name`, which is newer than the data that a recovery keeps."""
 
-    def mark_of(backup: Manifest) -> Mark | None:
-        return Mark.GIVEN_UP if backup.name == name else None
+    def mark_of(backup: Manifest) -> BackupMark | None:
+        return BackupMark.GIVEN_UP if backup.name == name else None
 
     _mark(session, mark_of, f"pruning may delete {name} there. Keep a copy of it")
 
 
-def _mark(session: Session, mark_of: Callable[[Manifest], Mark | None], if_failed: str) -> None:
+def _mark(session: Session, mark_of: Callable[[Manifest], BackupMark | None], if_failed: str) -> None:
     cluster = session.cluster
     provenance = read_provenance(cluster)
     for place in cluster.backup.to:

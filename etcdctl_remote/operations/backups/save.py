@@ -35,7 +35,7 @@ from ...backups.drill import Unrestorable
 from ...backups.local_files import explain_errors
 from ...backups.losses import describe_fewer_keys
 from ...backups.manifest import CLOCK_TOLERANCE, Drill, KeyCount, Manifest, name_of
-from ...backups.marks import Mark, store_mark
+from ...backups.marks import BackupMark, store_mark
 from ...backups.open import open_backup_stores
 from ...desired.host.schedule import LOSS_DAYS
 from ...desired.inventory.abilities import has_programs, has_store
@@ -130,7 +130,7 @@ def _mark_accepted(stores: Sequence[backups.BackupStore], saved: SavedBackup) ->
     for store in stores:
         try:
             if store.url in saved.stored_in:
-                store_mark(store, saved.manifest.name, Mark.ACCEPTED)
+                store_mark(store, saved.manifest.name, BackupMark.ACCEPTED)
         except Problem as problem:
             problems.append(
                 Coded("backup-not-stored", f"--accept could not be recorded in {store.url}: {problem}")

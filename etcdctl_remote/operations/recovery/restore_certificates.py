@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 
 from ...backups.certificates import Certificates, find_certificates
+from ...desired.inventory.abilities import has_store
 from ...desired.inventory.model import CaKeySpec, ClusterSpec
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
@@ -54,7 +55,7 @@ def new_ca_dangers(session: Session, backup: FetchedBackup) -> Iterator[Danger]:
     """Warn if this cluster's own backup comes back under a new CA. Foreign data has no clients here yet."""
     cluster = session.cluster
     is_own = backup.manifest is not None and backup.manifest.cluster == cluster.name
-    if is_own and cluster.managed and session.certs.load() is None:
+    if is_own and has_store(cluster) and session.certs.load() is None:
         yield Danger(
             Circumstance.LOCKS_OUT,
             "every application is locked out until it has a certificate from the new CA. If you have a copy of the "

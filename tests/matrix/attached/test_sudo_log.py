@@ -19,7 +19,7 @@ TASKS = ("status", "health", "members", "usage", "compare", "certs", "check", "b
 def test_tasks_name_the_setting_and_work_after_the_printed_fix(lab_factory, tmp_path):
     lab = lab_factory(1)
     (node,) = lab.nodes
-    with installed_cluster(lab, replace(INSTALLERS["percona"], nodes=1), tmp_path):
+    with installed_cluster(lab, replace(INSTALLERS["etcdadm"], nodes=1), tmp_path):
         adopting.attach(lab)
         write(node, "/etc/sudoers.d/record", b"Defaults log_output\n", mode=0o440)
 

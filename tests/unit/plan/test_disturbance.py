@@ -99,6 +99,7 @@ OTHER_DISTURBERS = {
     "FirstIdentity": "it only prints the command",
     "update_command": "it only prints the command",
     "RejoinByHand": "it only prints the command",
+    "_advise_move": "it only prints the command",
 }
 """The definitions, other than gated steps, that contain a command which disturbs a member. Each has its reason."""
 

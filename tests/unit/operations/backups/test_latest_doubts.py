@@ -13,7 +13,7 @@ from datetime import timedelta
 import pytest
 
 from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.marks import Mark, store_mark
+from etcdctl_remote.backups.marks import BackupMark, store_mark
 from etcdctl_remote.backups.provenance import Provenance
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views.backup_list import BackupsView
@@ -99,7 +99,7 @@ def test_latest_is_taken_once_the_keys_are_back(folder):
 def test_an_accepted_backup_ends_the_doubt_for_good_but_not_that_of_a_later_loss(folder):
     take(folder, keys=200, hour=0)
     take(folder, keys=30, hour=1)
-    store_mark(folder, take(folder, keys=30, hour=2), Mark.ACCEPTED)
+    store_mark(folder, take(folder, keys=30, hour=2), BackupMark.ACCEPTED)
     before_second_loss = cron(folder, keys=30, hours=range(3, 9))
     assert latest(folder) == before_second_loss
     newest = take(folder, keys=1, hour=9)
