@@ -5,7 +5,7 @@ A *drop-in* is a file that adds lines to a systemd unit. `saved_cluster.restore`
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.hosts import execute, write
 from tests.cluster import drive, follow_advice, saved_cluster
 from tests.waiting import until
 
@@ -37,3 +37,17 @@ def test_the_fix_names_the_line(lab3, option):
 
     execute(n2, 'rm "$1"', DROP_IN)
     follow_advice.follow(lab3)  # fails unless the advice of `status` leads to a healthy cluster
+
+
+def test_no_task_quotes_the_trace_of_a_failing_wrapper(lab3):
+    saved_cluster.restore(lab3)
+    n2 = lab3.node("n2")
+    write(n2, "/usr/local/bin/prepare", b"#!/bin/sh\nset -x\nfalse login hunter2\n", mode=0o755)
+    execute(n2, ADD_DROP_IN, DROP_IN, "ExecStartPre=/usr/local/bin/prepare")
+    until(lambda: "+ false login hunter2" in execute(n2, "journalctl -u etcd -o cat"), "a failed start")
+    until(lambda: execute(n2, "systemctl show -P SubState etcd").strip() == "auto-restart", "a failed start")
+    status = drive.run(lab3, "status")
+    assert "/usr/local/bin/prepare" in status.out
+    for done in (status, drive.run(lab3, "status", "-o", "json"), drive.run(lab3, "logs", "--node", "n2")):
+        assert "hunter2" not in done.out + done.err
+    execute(n2, 'rm "$1" /usr/local/bin/prepare', DROP_IN)
