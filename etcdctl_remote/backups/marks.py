@@ -19,6 +19,8 @@ class BackupMark(StrEnum):
 
     ACCEPTED = "accepted"
     """`backup --accept` took this backup, so the keys that it lacks were deleted on purpose."""
+    BEFORE_UPGRADE = "before-upgrade"
+    """`upgrade` or `downgrade` took this backup before its first restart."""
     GIVEN_UP = "given-up"
     """`recover` has rebuilt the cluster from older data than this."""
     RESTORE_UNDONE = "restore-undone"

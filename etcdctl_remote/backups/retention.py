@@ -6,6 +6,7 @@ drill (test restore), and nothing suggests that its data is not the cluster's tr
 
 A backup dated in the future is always kept, and does not count for any period. The backups on both sides of a recent loss
 of data stay too, whatever the policy says: see `losses.py`. So do those with writes that were given up: `given_up.py`.
+The last backup from before a change of version stays as long as those around a loss.
 
 The policy is applied to several selections of the backups, in *passes*. A backup stays if any pass keeps it:
 - All backups.
@@ -41,6 +42,7 @@ AFTER_LOSS = "first after a loss"
 UNCOUNTED = "last without a key count"
 ACCEPTED = "last accepted"
 GIVEN_UP = "given-up writes"
+FORMER_VERSION = "last of its version"
 
 _KeptByReason = dict[str, list[Manifest]]
 """The backups that one pass keeps, by the reason why."""
@@ -87,6 +89,7 @@ def decide_retention(
     for selection in (by_date, proven):
         passes.append(_around_losses(selection, now))
         passes.append(_by_decisions(selection, marks or {}, now))
+        passes.append({FORMER_VERSION: list(_of_former_versions(selection, now))})
     of_unknown_age = [Decision(backup, ("its age is not known",), backup.ahead(now)) for backup in in_future]
     return (*of_unknown_age, *_decide(by_date, passes))
 
@@ -124,6 +127,16 @@ def _by_decisions(newest_first: list[Manifest], marks: Marks, now: datetime) -> 
     accepted_names = marked(marks, BackupMark.ACCEPTED)
     accepted = [backup for backup in newest_first if backup.name in accepted_names and is_recent(backup, now)]
     return {GIVEN_UP: find_given_up(newest_first, marks), ACCEPTED: accepted[:1]}
+
+
+def _of_former_versions(newest_first: list[Manifest], now: datetime) -> Iterator[Manifest]:
+    """Yield the last backup of each former version of etcd, if it is recent. It is the way back from an upgrade."""
+    by_version: dict[str, list[Manifest]] = {}
+    for backup in newest_first:
+        by_version.setdefault(backup.version, []).append(backup)
+    for backups in list(by_version.values())[1:]:
+        counting = [backup for backup in backups if backup.counts]
+        yield from (last for last in (backups[0], *counting[:1]) if is_recent(last, now))
 
 
 def _policy_passes(

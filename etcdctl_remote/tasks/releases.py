@@ -52,7 +52,7 @@ def versions(context: Context, inventory: str = "", output: str = "text") -> Non
 def upgrade(context: Context, flags: ChangeFlags, to: str = "", pause: bool = False) -> None:
     """Upgrade etcd to a newer version.
 
-    Saves a snapshot, then upgrades one member at a time, through every
+    Takes a backup, then upgrades one member at a time, through every
     intermediate version that etcd needs. Updates `version` in the inventory.
     A member that does not start is rolled back, as long as etcd allows it.
     With one or two members, or for a version with serious known bugs, you must
@@ -83,7 +83,7 @@ def downgrade(context: Context, flags: ChangeFlags, to: str = "") -> None:
     """Downgrade etcd to an older version.
 
     Goes back one minor version (3.7 to 3.6, or 3.6 to 3.5), or to an older
-    patch. Saves a snapshot, then restarts one member at a time. Updates
+    patch. Takes a backup, then restarts one member at a time. Updates
     `version` in the inventory. Features of the newer minor version stop
     working before the first restart.
 

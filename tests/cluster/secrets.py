@@ -28,6 +28,9 @@ from etcdctl_remote.lab.model import Lab, LabNode, each
 FOLDERS = ("/tmp", "/var/tmp", "/run", "/dev/shm", "/root", "/home", "/var/log")
 """The folders that are searched on a node besides etcd's own, for files of up to 1 MiB. The last three take 15 ms."""
 CONFIG = "/etc/etcd"
+STORED_VALUE = "a-value-that-only-etcd-may-have"
+_STORED = re.compile(rb'"peerURLs":\["http|' + STORED_VALUE.encode())
+"""Matches that value of a test, and the record of a member, which every database has."""
 SUDO_LOG = "/var/log/sudo-io/"
 ANY_PRIVATE_KEY = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY-----")
 """Matches any private key in PEM, also one that is not ours."""
@@ -301,6 +304,17 @@ def laptop_complaints(lab: Lab, keys: Keys) -> Iterator[str]:
     for path in files_with(keys, scratch(lab.inventory)):
         yield f"{path} has a private key"
     yield from open_to_others(stores(lab))
+    for path in plain_copies(lab):
+        yield f"{path} has a stored value in plain text, although the inventory has `backup.encrypt`"
+
+
+def plain_copies(lab: Lab) -> list[Path]:
+    """List the files with a value from etcd, if backups must be encrypted. Backups from before that setting are exempt."""
+    if not (lab.inventory.is_file() and re.search(rb"\bencrypt\W*(age1|ssh-)", lab.inventory.read_bytes())):
+        return []
+    files = (path for folder in (lab.inventory.parent, scratch(lab.inventory)) for path in folder.rglob("*"))
+    others = (path for path in files if path.is_file() and not Path(f"{path}.json").exists())
+    return [path for path in others if _STORED.search(path.read_bytes())]
 
 
 def open_to_others(folder: Path) -> list[str]:

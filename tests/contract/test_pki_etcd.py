@@ -14,13 +14,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
-from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.connectivity.attempt import Reach, connect
 from etcdctl_remote.observed.connectivity.setup import Port, Url
@@ -31,13 +28,11 @@ from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
-from etcdctl_remote.plan.steps.release import SaveSnapshot
 from etcdctl_remote.remote.tunnels import SshTunnel
 from etcdctl_remote.values.secret import Secret
 from tests.contract.tls_member import ETCDCTL_TIMEOUTS, tls_flags
 from tests.lab.fixture_types import Release
 from tests.ports import free_port
-from tests.simulation.fake_hosts import LocalHost
 from tests.waiting import PATIENCE
 
 pytestmark = pytest.mark.contract
@@ -266,38 +261,6 @@ def test_https_metrics_take_a_client_of_any_node(member: Member) -> None:
 
 
 # An etcdctl that zeroes nine pages of each snapshot that it saves. The empty loop leaves the last argument in `file`.
-DAMAGING = """#!/bin/sh
-"{etcdctl}" "$@" || exit
-case "$*" in *" save "*) ;; *) exit 0 ;; esac
-for file; do :; done
-dd if=/dev/zero of="$file" bs=4096 seek=2 count=9 conv=notrunc status=none
-"""
-
-
-def test_snapshot_is_verified_before_download(member: Member, tmp_path: Path) -> None:
-    # Commands run on this machine, with our directory on a host moved into the test's folder.
-    host: Any = LocalHost("n1", rename=lambda word: word.replace(Layout.OWN, f"{tmp_path}/own"))
-    flags = (
-        f"--endpoints=https://localhost:{member.client_port}",
-        f"--cacert={member.pki}/ca.crt",
-        f"--cert={member.pki}/etcdctl.crt",
-        f"--key={member.pki}/etcdctl.key",
-    )
-    into = tmp_path / "sound.db"
-    SaveSnapshot("n1", (f"{member.programs}/etcdctl", *flags), into).run(host, lambda done, total: None)
-    assert into.stat().st_size > 4096
-
-    damaging = tmp_path / "etcdctl"
-    damaging.write_text(DAMAGING.format(etcdctl=member.programs / "etcdctl"))
-    damaging.chmod(0o755)
-    if (member.programs / "etcdutl").exists():
-        (tmp_path / "etcdutl").symlink_to(member.programs / "etcdutl")
-    step = SaveSnapshot("n1", (str(damaging), *flags), tmp_path / "damaged.db")
-    with pytest.raises(Failed, match=r"the saved snapshot cannot be read: .+; nothing was stopped"):
-        step.run(host, lambda done, total: None)
-    assert not list(tmp_path.glob("damaged.db*"))
-
-
 class ThisHost:
     """Connects from this machine, as a host's sshd would."""
 

@@ -6,7 +6,6 @@ the v2 store as of etcd's last raft snapshot, so each test writes more entries t
 
 from __future__ import annotations
 
-import json
 import os
 import socket
 import subprocess
@@ -125,8 +124,10 @@ def test_v2_keys_are_removed_only_once_all_are_saved(start_member, tmp_path):
         paths = Layout(data=str(member.data))
         return read_files(local, paths.data, paths.wal_dir)
 
+    saves = []
+
     def remove(keys):
-        RemoveV2Keys("n1", tmp_path / "saved/keys.json", api, keys).run(local, no_progress)
+        RemoveV2Keys("n1", "keys.json", saves.append, api, keys).run(local, no_progress)
 
     assert not v2_in_files().has_logged_requests
 
@@ -145,8 +146,7 @@ def test_v2_keys_are_removed_only_once_all_are_saved(start_member, tmp_path):
     # With all keys known, they are saved and removed.
     until(lambda: len(v2_in_files().keys) == 3, "a snapshot")  # two keys and the directory "/a b"
     remove(v2_in_files().keys)
-    saved = json.loads((tmp_path / "saved/keys.json").read_text())
-    assert {entry["key"]: entry["value"] for entry in saved} == {
+    assert {entry.key: entry.value for entry in saves[-1]} == {
         "/a b": None,
         "/a b/_hidden": "1",
         "/late": "2",

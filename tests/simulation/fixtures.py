@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.engine.rollout.trials import new_certificates
-from etcdctl_remote.operations.releases import downgrade, restarts, upgrade
+from etcdctl_remote.operations.releases import downgrade, first_backup, restarts, upgrade
 from etcdctl_remote.plan import execute
 from tests.simulation import releases
 from tests.simulation.deployment import Deployment, new_deployment, simulated_handshake
@@ -53,6 +53,7 @@ def deploy_release(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[
     """Return a factory of deployments with a given version of etcd, without waits or downloads."""
     for module in (upgrade, downgrade):
         monkeypatch.setattr(module, "acquire_all_archives", releases.fake_archives)
+    monkeypatch.setattr(first_backup, "backup", releases.fake_backup)
     monkeypatch.setattr(restarts, "AGREEMENT", 0.0)
     numbers = itertools.count()
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -15,9 +15,11 @@ from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.rollout import planner
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
+from etcdctl_remote.engine.session.progress import StageReporter
 from etcdctl_remote.errors import CommandFailed, Refused
 from etcdctl_remote.observed.member.member_state import Endpoint, Wire
 from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.operations.backups.publish import SavedBackup, SnapshotFile, publish
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Step
 from etcdctl_remote.plan.steps.release import (
@@ -26,7 +28,6 @@ from etcdctl_remote.plan.steps.release import (
     CheckV2Store,
     EnableDowngrade,
     RewriteMembers,
-    SaveSnapshot,
 )
 from etcdctl_remote.plan.steps.trial_start import TrialStart
 from etcdctl_remote.releases.acquire import Archive
@@ -34,12 +35,13 @@ from tests.simulation.builders import FAKE_ARCHIVE, blank_world
 from tests.simulation.cluster import ClusterWorld, run
 from tests.simulation.deployment import INVENTORY, Deployment
 from tests.simulation.machine import Machine
+from tests.unit.backups.manifests import manifest
+from tests.unit.operations.backups.backup_files import snapshot_bytes, with_checksums
 
 ETCD_LINK = "/usr/local/bin/etcd"
 RELEASE_STEPS = (
     TrialStart,
     CheckV2Store,
-    SaveSnapshot,
     EnableDowngrade,
     CancelDowngrade,
     AwaitSnapshot,
@@ -70,7 +72,7 @@ class ReleaseWorld(ClusterWorld):
     """A flag that every release accepts, but that makes etcd exit on real data."""
     skips_snapshots: bool = False
     """Whether members fail to write a snapshot when it is due."""
-    snapshots: list[str] = field(default_factory=list)
+    backups: list[str] = field(default_factory=list)
     ends: list[str] = field(default_factory=list)
     """The reasons why processes exited right after their start."""
 
@@ -158,10 +160,6 @@ class ReleaseWorld(ClusterWorld):
             case CheckV2Store():
                 if step.host in self.v2:
                     raise Refused(f"{step.host}: detected custom v2 content")
-            case SaveSnapshot():
-                step.into.parent.mkdir(parents=True, exist_ok=True)
-                step.into.write_bytes(b"pages")
-                self.snapshots.append(str(step.into))
             case EnableDowngrade(line=line):
                 assert self.runs[step.host].minor >= 6, "3.5 knows no downgrade"
                 assert _minor(self.agreed) - _minor(line) == 1 or self.downgrade == line
@@ -238,3 +236,16 @@ def fake_archives(
 ) -> dict[tuple[str, Version], Archive]:
     """Return made-up archives instead of downloading them."""
     return {("amd64", version): FAKE_ARCHIVE for version in releases}
+
+
+def fake_backup(session: Any, stores: Any, folder: Path, request: Any) -> SavedBackup:
+    """Store made-up data of the oldest running version, in the real way."""
+    world = session.world
+    taken_at = datetime.now(UTC).replace(microsecond=0) + timedelta(seconds=len(world.backups))
+    backup = with_checksums(replace(manifest(taken_at), version=str(min(world.runs.values()))))
+    snapshot = SnapshotFile(session, folder / backup.name)
+    snapshot.path.write_bytes(snapshot_bytes(backup))
+    saved = publish(StageReporter(session, total=1), stores, backup, snapshot)
+    world.backups.append(saved.manifest.name)
+    world.done.append(("", "take a backup"))
+    return saved

@@ -83,8 +83,12 @@ class SnapshotFile:
         return self.path.with_name(f"{self.path.name}{SEALED}")
 
     def _encrypt(self, sent: backups.Sent) -> str:
-        recipients = _remaining_recipients(self.session) or self.session.cluster.backup.encrypt
-        return seal(self.path, self._sealed, recipients, sent)
+        return seal(self.path, self._sealed, recipients(self.session), sent)
+
+
+def recipients(session: Session) -> Sequence[str]:
+    """List the keys for which a backup is encrypted."""
+    return _remaining_recipients(session) or session.cluster.backup.encrypt
 
 
 def publish(

@@ -60,7 +60,7 @@ def _folders(cluster: ClusterSpec) -> Iterator[SecretFolder]:
         remedy = f"run `rotate-certs --ca`{passwords}, and delete backups.key in the certificate store"
         yield SecretFolder(store, gitignore.EVERYTHING, secrets=("*.key",), remedy=remedy)
     inventory_folder = root.parents[1]  # `root` is FOLDER/certs/CLUSTER
-    snapshots = inventory_folder / "snapshots" / cluster.name
+    snapshots = inventory_folder / "snapshots" / cluster.name  # where releases up to 0.7.0 saved them
     yield SecretFolder(snapshots, gitignore.EVERYTHING, secrets=("*.db",), remedy=_DATA_REMEDY)
     for place in cluster.backup.to:
         if not is_address(place):  # a folder, not a URL; a plain backup's name ends in its UTC time and .db

@@ -1,6 +1,6 @@
 """Downgrade a running cluster by one minor version: 3.7 to 3.6, or 3.6 to 3.5.
 
-The older version is installed and tested, and a snapshot is saved. Then the downgrade is enabled in etcd, and the
+A backup is taken, and the older version is installed and tested. Then the downgrade is enabled in etcd, and the
 members restart with the older version, the leader last.
 
 Dangers, and what is done about them:
@@ -15,7 +15,6 @@ Dangers, and what is done about them:
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import UTC, datetime
 from functools import partial
 
 from ...desired.etcd import advisories, upgrade_path
@@ -34,6 +33,7 @@ from ...plan.steps.release import EnableDowngrade
 from ..clients import endpoint_change
 from . import release_change
 from .auth_check import refuse_status_denied
+from .first_backup import prepare_backup
 from .inventory_version import record_version, refuse_unfit_inventory
 from .put_back import find_stranded, put_back_stranded
 from .release_change import ReleaseChange
@@ -64,7 +64,8 @@ def downgrade(session: Session, consent: Consent, newest: Version, *, exact: boo
     endpoint_change.refuse_pending(session)
 
     archives = acquire_all_archives(session, (target,), state, consent.dry_run)
-    change = replace(change, releases=(target,), archives=archives)
+    backup = prepare_backup(session, running.values())
+    change = replace(change, releases=(target,), archives=archives, backup=backup)
     return _plan_and_downgrade(session, consent, change, state)
 
 
@@ -79,6 +80,7 @@ def _plan_and_downgrade(
     def downgrade_members(session: ConfirmedSession) -> None:
         with add_versions_to_errors(session, change.cluster, state):
             release_change.refuse_different_data(session, state)
+            change.backup.take(session, consent)
             session.execute(preparation)
             restart_members(session, change, target)
             verify(session, change, target)
@@ -108,6 +110,7 @@ def plan(change: ReleaseChange, preparation: Plan, state: ClusterState) -> Plan:
             *advisories.known_issues(target),
             *preparation.notes,
         ),
+        dangers=preparation.dangers,
     )
 
 
@@ -117,7 +120,7 @@ def _preparation(change: ReleaseChange, target: Version, state: ClusterState) ->
     After a half-done upgrade that stage is left out. The cluster version is still the older one, so the older
     binaries work, and etcd would refuse to enable a downgrade.
     """
-    preparation = release_change.plan_preparation(change, state, datetime.now(UTC))
+    preparation = release_change.plan_preparation(change, state)
     running = release_change.require_running_releases(change.cluster, state)
     if (
         min(running.values()).minor_version == target.minor_version

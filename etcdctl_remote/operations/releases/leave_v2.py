@@ -47,7 +47,8 @@ def plan(change: ReleaseChange, usage: V2Usage, state: ClusterState, running: Ve
     state = add_restarts(state, enabled=False)
     stages += (*_snapshot_stages(change, state), _check_stage(change, running))
     danger = Danger(
-        Circumstance.V2_KEYS, f"all keys of the v2 API are removed; only {usage.keys_file} will have them"
+        Circumstance.V2_KEYS,
+        f"all keys of the v2 API are removed; only {usage.keys_file.name}, beside the backups, will have them",
     )
     notes = [
         *usage.notes,
@@ -94,7 +95,7 @@ def _remove_keys_and_turn_off(
         if usage.enabled:
             refuse_written(usage.keys, usage.api.listed())  # if a client has written since the plan
         session.execute(Plan("remove the v2 keys", (_removal_stage(usage, keys),)))
-        session.ui.tell(f"{usage.keys_file} has the removed keys: {format_keys(keys)}")
+        session.ui.tell(f"{usage.keys_file.name} has the removed keys: {format_keys(keys)}")
     record_v2_off(session)
     remaining_keys = restart_and_read_keys(change.nodes, enabled=False)
     if remaining_keys:
@@ -121,7 +122,8 @@ def _snapshot_stages(change: ReleaseChange, state: ClusterState) -> tuple[Stage,
 
 
 def _removal_stage(usage: V2Usage, keys: tuple[V2Key, ...]) -> Stage:
-    return Stage("Remove the v2 keys", (RemoveV2Keys(usage.api.node, usage.keys_file, usage.api, keys),))
+    step = RemoveV2Keys(usage.api.node, usage.keys_file.name, usage.keys_file.save, usage.api, keys)
+    return Stage("Remove the v2 keys", (step,))
 
 
 def _check_stage(change: ReleaseChange, running: Version) -> Stage:

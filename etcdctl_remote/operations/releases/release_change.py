@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from datetime import datetime, timedelta
-from pathlib import Path
 
 from ...desired.etcd import settings
 from ...desired.host.spec import HostSpec
@@ -27,16 +25,12 @@ from ...pki.generation import Generation
 from ...plan import conditions, version_conditions
 from ...plan.quorum_gate import Risk
 from ...plan.step import Plan, Stage, Step
-from ...plan.steps.release import CheckV2Store, SaveSnapshot
+from ...plan.steps.release import CheckV2Store
 from ...releases.distribution import Source
 from ..compare.member_lists import refuse_list_mismatch
 from ..compare.refusals import refuse_different
+from .first_backup import FirstBackup
 
-SNAPSHOTS = "snapshots"
-"""A folder next to the inventory, with a subfolder for each cluster."""
-STAMP = "%Y%m%dT%H%M%SZ"
-RECENT = timedelta(days=1)
-"""The maximum age of the snapshot that an interrupted or paused upgrade reuses."""
 RERUN = "run the same command again: it continues where it stopped"
 
 
@@ -50,6 +44,7 @@ class ReleaseChange:
     """The releases that all members run one after the other, the target last."""
     archives: Mapping[tuple[str, Version], Source] = field(default_factory=dict)
     """The archives that some host lacks, by architecture and release."""
+    backup: FirstBackup = field(default_factory=FirstBackup)
     accepted_risks: tuple[Risk, ...] = ()
     """The risks that the operator saw in the plan and accepted."""
     pause: bool = False
@@ -183,10 +178,8 @@ def refuse_different_data(session: Session, state: ClusterState) -> None:
         refuse_different(session, state)
 
 
-def plan_preparation(
-    change: ReleaseChange, state: ClusterState, now: datetime, *, has_v2: bool = False
-) -> Plan:
-    """Plan all that comes before the first restart: install and try the releases, save a snapshot."""
+def plan_preparation(change: ReleaseChange, state: ClusterState, *, has_v2: bool = False) -> Plan:
+    """Plan all that comes before the first restart: the backup, and the installation and trial of the releases."""
     running = require_running_releases(change.cluster, state)
     trials = [
         step
@@ -198,15 +191,10 @@ def plan_preparation(
         Stage("Install etcd on all hosts", tuple(_installs(change, state))),
         Stage("Test the new binaries while the old ones keep running", (*trials, *checks)),
     ]
-    if old_snapshot := _earlier_snapshot(change.cluster, running, now):
-        note = f"version change in progress: keeping the snapshot taken at its start ({old_snapshot}); no new one is saved"
-    else:
+    if not change.backup.earlier:
         _refuse_alarmed(state)
-        stages.append(Stage("Save a snapshot", (plan_snapshot(change.cluster, state, now),)))
-        note = ""
-    return Plan(
-        "prepare the version change", tuple(stage for stage in stages if stage.steps), (note,) if note else ()
-    )
+    preparation = Plan("prepare the version change", tuple(stage for stage in stages if stage.steps))
+    return preparation.then(change.backup.forecast)
 
 
 def _installs(change: ReleaseChange, state: ClusterState) -> Iterator[Step]:
@@ -227,36 +215,6 @@ def v2_checks(change: ReleaseChange, running: Mapping[str, Version]) -> Iterator
             etcdutl = f"{Layout.release(release_3_5 or version)}/etcdutl"
             wal = cluster.paths.wal_dir if cluster.paths.wal else ""
             yield CheckV2Store(name, cluster.user, etcdutl, cluster.paths.data, wal)
-
-
-def plan_snapshot(cluster: ClusterSpec, state: ClusterState, now: datetime) -> SaveSnapshot:
-    """Save a snapshot through the leader, or else the member that has applied most; Refused if none can."""
-    for node in sorted(state.hosts, key=lambda name: (name != state.leader, state.entries_apart(name))):
-        host = state.hosts[node]
-        if host.installed and host.endpoint and host.health.serves_reads:
-            version = installed_versions(cluster, state)[node]
-            path = snapshot_folder(cluster) / f"{now:{STAMP}}-etcd-{version}.db"
-            return SaveSnapshot(node, host.installed.argv, path, size=host.endpoint.db_size)
-    raise Refused(
-        f"no member of {cluster.name} can provide a snapshot; nothing was changed",
-        "check `health` and `status`, then run the task again",
-    )
-
-
-def _earlier_snapshot(cluster: ClusterSpec, running: Mapping[str, Version], now: datetime) -> Path | None:
-    """Find the snapshot from the start of a half-done change: the newest, if it is recent and of a running version."""
-    releases = set(map(str, running.values()))
-    newest = max(snapshot_folder(cluster).glob("[0-9]*Z-etcd-*.db"), default=None)
-    if len(releases) == 1 or newest is None:
-        return None
-    stamp, _, release = newest.stem.partition("-etcd-")  # as in 20250102T030405Z-etcd-3.5.21
-    recent = f"{now - RECENT:{STAMP}}" < stamp <= f"{now:{STAMP}}"  # such stamps sort by time
-    return newest if recent and release in releases else None
-
-
-def snapshot_folder(cluster: ClusterSpec) -> Path:
-    """Return the folder for the snapshots and v2 keys that an upgrade or downgrade saves."""
-    return cluster.source.absolute().parent / SNAPSHOTS / cluster.name
 
 
 def as_installed(state: ClusterState, releases: Iterable[Version]) -> ClusterState:

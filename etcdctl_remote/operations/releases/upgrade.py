@@ -1,7 +1,7 @@
 """Upgrade a running cluster to a newer version, through all intermediate versions.
 
 No member stops before every host has every version, each version has accepted its settings on each host,
-and a snapshot is on this computer. Then the members restart, version by version, the leader last.
+and a backup is stored. Then the members restart, version by version, the leader last.
 
 Dangers, and what is done about them:
 
@@ -42,10 +42,12 @@ from ..patroni import patroni
 from ..patroni.record import paused_by_us
 from . import checkpoint, leave_v2, release_change, v2_usage
 from .auth_check import check_clients, refuse_status_denied
+from .first_backup import prepare_backup
 from .inventory_version import record_version, refuse_unfit_inventory
 from .put_back import find_stranded, put_back_stranded
 from .release_change import ReleaseChange
 from .restarts import add_versions_to_errors, await_cluster_version, observe_serving, restart_members, verify
+from .v2_keys_file import V2KeysFile
 from .v2_usage import V2Usage
 
 
@@ -80,7 +82,9 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
 
     intermediates = upgrade_path.intermediates(running, releases)
     archives = acquire_all_archives(session, releases, state, consent.dry_run, intermediates)
-    change = replace(change, releases=releases, archives=archives)
+    if releases:
+        backup = prepare_backup(session, running.values())
+        change = replace(change, releases=releases, archives=archives, backup=backup)
     return _plan_and_upgrade(session, consent, change, state, target)
 
 
@@ -97,6 +101,7 @@ def _plan_and_upgrade(
     def upgrade_members(session: ConfirmedSession) -> bool:
         with add_versions_to_errors(session, change.cluster, state):
             release_change.refuse_different_data(session, state)  # as late as possible: it compares live data
+            change.backup.take(session, consent)
             session.execute(preparation)
             return _run_releases(session, change, usage)
 
@@ -124,9 +129,13 @@ def _find_v2_usage(session: Session, change: ReleaseChange, state: ClusterState)
     running = set(release_change.require_running_releases(change.cluster, state).values())
     if max(running).minor >= 6 or not any(release.minor_version == "3.6" for release in change.releases):
         return None
-    file_name = f"{datetime.now(UTC):{release_change.STAMP}}{v2_usage.SUFFIX}"
-    keys_file = release_change.snapshot_folder(change.cluster) / file_name
+    keys_file = V2KeysFile(session, change.backup.stores, datetime.now(UTC))
     usage = v2_usage.find_usage(session, state, keys_file)
+    if usage and not change.backup.stores:
+        raise Refused(
+            f"no backup location can take the keys of the v2 API: {'; '.join(change.backup.failures)}; nothing was changed",
+            "make a location of `backup.to` work, then run the task again",
+        )
     if usage and len(running) > 1 and change.releases[0].minor_version == "3.6":
         raise Refused(
             "to leave the v2 API, all members must run the same version; nothing was changed",
@@ -180,15 +189,16 @@ def plan(change: ReleaseChange, preparation: Plan, state: ClusterState, usage: V
     verb = "downgrade" if releases[-1] < running[-1] else "upgrade"
     via = " → ".join(dict.fromkeys(map(str, (*running, *releases))))
     bugs = advisories.why_avoid(releases[-1])
-    dangers = (Danger(Circumstance.KNOWN_BUGS, bugs),) if bugs else ()
+    known_bugs = (Danger(Circumstance.KNOWN_BUGS, bugs),) if bugs else ()
+    dangers = (*known_bugs, *preparation.dangers, *v2_plan.dangers)
     notes = (*_notes(change, state), *preparation.notes, *v2_plan.notes)
-    return Plan(f"{verb} {name}: {via}", tuple(stages), notes, dangers=(*dangers, *v2_plan.dangers))
+    return Plan(f"{verb} {name}: {via}", tuple(stages), notes, dangers=dangers)
 
 
 def _preparation(change: ReleaseChange, state: ClusterState, usage: V2Usage | None) -> Plan:
     """Plan the stages before the first restart. A downgrade in progress is cancelled, even if no restart follows."""
     if change.releases:
-        preparation = release_change.plan_preparation(change, state, datetime.now(UTC), has_v2=bool(usage))
+        preparation = release_change.plan_preparation(change, state, has_v2=bool(usage))
     else:
         preparation = Plan("no member restarts")
     if version_conditions.no_downgrade(state) is None:  # the gate is open: no downgrade is in progress

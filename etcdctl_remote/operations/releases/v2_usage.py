@@ -8,7 +8,6 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from functools import partial
-from pathlib import Path
 
 from ...engine.session.session import Session
 from ...errors import Refused
@@ -19,10 +18,10 @@ from ...values import untrusted
 from ...values.codes import Coded
 from ...values.quantities import pluralize
 from ..auth import admin
+from .v2_keys_file import V2KeysFile
 
 WATCH_SECONDS = 11
 """Seconds to watch for writes. Patroni writes every 10 s by default."""
-SUFFIX = "-v2-keys.json"
 MAX_KEYS_SHOWN = 20
 PATRONI_ADVICE = (
     "move Patroni to the v3 API; PostgreSQL keeps running. 1. Run `patronictl pause --wait`. 2. On each of its hosts, "
@@ -38,7 +37,7 @@ class V2Usage:
     """The cluster's use of the v2 API, as it was seen before the upgrade was planned."""
 
     api: V2Api
-    keys_file: Path
+    keys_file: V2KeysFile
     """The file in which the removed keys are saved."""
     enabled: bool
     keys: tuple[V2Key, ...]
@@ -57,13 +56,13 @@ class V2Usage:
             yield "the v2 API is off, so no client writes through it, but the members' files still have its data"
         if self.keys:
             yield f"keys of the v2 API{'' if self.enabled else ', as of the last raft snapshot'}: {format_keys(self.keys)}"
-        if earlier := sorted(path.name for path in self.keys_file.parent.glob(f"*{SUFFIX}")):
+        if earlier := self.keys_file.list_earlier():
             yield f"keys that an earlier run removed are only in {', '.join(earlier)}: keep that too"
         if expiring := [key for key in self.keys if key.expires and self.enabled]:
             yield f"these keys have a time to live, so a client may still renew them: {format_keys(expiring)}"
 
 
-def find_usage(session: Session, state: ClusterState, into: Path) -> V2Usage | None:
+def find_usage(session: Session, state: ClusterState, into: V2KeysFile) -> V2Usage | None:
     """Find the v2 keys, to be saved `into` that file later. Return None if that API is off, and none of its data is left."""
     v2_nodes = [name for name, host in state.hosts.items() if serves_v2(host)]
     node = min(v2_nodes or state.hosts)

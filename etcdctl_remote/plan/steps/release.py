@@ -1,25 +1,20 @@
-"""Steps of an upgrade or a downgrade that stop no member: checks, snapshots, and requests to etcd."""
+"""Steps of an upgrade or a downgrade that stop no member: checks, and requests to etcd."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
-from pathlib import Path
 
 from ... import scripts
-from ...desired.layout import Layout
-from ...errors import CommandFailed, Failed, Refused
-from ...local import durable, gitignore
+from ...errors import CommandFailed, Refused
 from ...remote.host import Command, Host
 from ..step import Progress
 from .membership import read_member_list
-from .snapshot import main_error_line, receive_snapshot
+from .snapshot import main_error_line
 
 REMOVE_V2_ACCOUNTS = (
     "if the v2 API has users or roles, set `enable-v2: true`, run `deploy`, "
     "and remove them with ETCDCTL_API=2 and etcdctl"
 )
-SPARE_PERCENT = 20
-"""The free space that a snapshot needs on its host beyond the size of the database, in percent of that size."""
 
 
 @dataclass(frozen=True)
@@ -52,57 +47,6 @@ class CheckV2Store:
                 f"{self.host}: etcd 3.6 would not start with the data in {self.data}: {main_error_line(error.stderr)}",
                 REMOVE_V2_ACCOUNTS,
             ) from error
-
-
-@dataclass(frozen=True)
-class SaveSnapshot:
-    """Save a snapshot of one member, check it with etcd's own tool, download it, and verify its checksum."""
-
-    host: str
-    etcdctl: tuple[str, ...]
-    into: Path
-    keep: int = 5
-    """How many snapshots of one etcd version are kept; the oldest are deleted."""
-    size: int = 0  # of the database, in bytes
-    diff: str = ""
-
-    def __str__(self) -> str:
-        return f"save a snapshot to {self.into}"
-
-    def run(self, host: Host, progress: Progress) -> None:
-        try:
-            self._fetch(host)
-        except OSError as error:
-            raise Failed(
-                f"{self}: {error.strerror or error}; nothing was stopped",
-                "free some space there, or make the folder writable for your user",
-            ) from error
-        except Failed as problem:
-            raise Failed(f"{problem.message}; nothing was stopped", problem.hint) from problem
-
-    def _fetch(self, host: Host) -> None:
-        folder = self.into.parent
-        folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-        for leftover in folder.glob("*.db.part"):  # of runs that were killed
-            leftover.unlink(missing_ok=True)
-        gitignore.ignore(folder)
-        part = self.into.with_name(f"{self.into.name}.part")
-        values = (Layout.OWN, str(self.size + self.size * SPARE_PERCENT // 100), *self.etcdctl)
-        command = Command(scripts.load("releases/save_checked"), values, about=str(self))
-        try:
-            receive_snapshot(host, command, part, lambda size: None, self.size)
-            with part.open("r+b") as file:
-                durable.sync(file.fileno())
-            part.replace(self.into)
-        finally:
-            part.unlink(missing_ok=True)
-        durable.sync_folder(folder)
-        # A snapshot is named STAMP-etcd-VERSION.db.
-        _, _, version_and_suffix = self.into.name.rpartition("-")
-        same_version = folder.glob(f"*-etcd-{version_and_suffix}")
-        oldest_first = sorted(same_version, key=lambda path: path.stat().st_mtime)
-        for old in oldest_first[: -self.keep]:
-            old.unlink()
 
 
 @dataclass(frozen=True)

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-import json
-from collections.abc import Iterable
-from dataclasses import asdict, dataclass, field
-from pathlib import Path
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
 from urllib.parse import quote
 
-from ...errors import Failed, Refused
-from ...local import durable, gitignore
+from ...errors import Refused
 from ...observed.data.v2_store import V2Api, V2Key
 from ...remote.host import Host
 from ...values import untrusted
@@ -21,10 +18,11 @@ NOT_FOUND = 100
 
 @dataclass(frozen=True)
 class RemoveV2Keys:
-    """Save the keys on this computer, and then remove them from etcd."""
+    """Save the keys under the name `into`, and then remove them from etcd."""
 
     host: str
-    into: Path
+    into: str
+    save: Callable[[Iterable[V2Key]], None] = field(repr=False)
     api: V2Api
     keys: tuple[V2Key, ...] = field(default=(), repr=False)
     diff: str = ""
@@ -33,7 +31,7 @@ class RemoveV2Keys:
         return f"save the keys of the v2 API to {self.into}, and remove them"
 
     def run(self, host: Host, progress: Progress) -> None:
-        self._save()
+        self.save(self.keys)
         refuse_written(self.keys, self.api.listed())
         top_level = [entry.key for entry in self.keys if entry.key.count("/") == 1]  # /a, but not /a/b
         for key in top_level:
@@ -41,18 +39,6 @@ class RemoveV2Keys:
             self.api.ask(  # the function checks the answer: the key was gone already, or it has an "action"
                 "DELETE", path, lambda answer: answer.get("errorCode") == NOT_FOUND or answer["action"]
             )
-
-    def _save(self) -> None:
-        try:
-            self.into.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            gitignore.ignore(self.into.parent)
-            with durable.atomic(self.into) as file:
-                file.write(json.dumps([asdict(entry) for entry in self.keys], indent=1).encode())
-        except OSError as error:
-            raise Failed(
-                f"{self.into}: {error.strerror or error}; no key was removed",
-                "free some space there, or make the folder writable for your user",
-            ) from error
 
 
 def changed_keys(before: Iterable[V2Key], after: Iterable[V2Key]) -> list[V2Key]:

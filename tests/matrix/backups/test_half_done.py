@@ -61,9 +61,9 @@ def test_a_paused_upgrade_and_a_paused_ca_replacement_block_neither_recover_nor_
 
     drive.must(lab, "rotate-certs", "--ca", "--pause-before-drop", *confirm)
     drive.must(lab, "upgrade", "--to", NEW, "--pause", *confirm)
-    # The oldest snapshot is the one that the first upgrade saved, before the key `during` was written.
-    snapshot = min((lab.inventory.parent / "snapshots" / lab.name).glob("*.db"))
-    restored = drive.must(lab, "restore", "--from", str(snapshot), *confirm, "--allow", "unverified-backup")
+    # The oldest backup is the one that the first upgrade took, before the key `during` was written.
+    backup = min(lab.state.glob("backups/*.db.before-upgrade")).stem
+    restored = drive.must(lab, "restore", "--from", backup, *confirm)
     assert last_line(restored).startswith("unfinished: a CA is being replaced"), restored
     assert set(invariants.running_releases(lab).values()) == {OLD}
     assert drive.get(lab.nodes[0], "during") == ""

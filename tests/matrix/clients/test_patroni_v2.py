@@ -63,7 +63,7 @@ def test_the_primary_is_kept(lab_factory, programs, tmp_path):
         pair.patronictl("resume")
         assert set(invariants.running_releases(lab).values()) == {"3.6.18"}
         # The upgrade has saved the v2 keys in a file.
-        (v2_keys_file,) = lab.state.glob("snapshots/*/*-v2-keys.json")
+        (v2_keys_file,) = lab.state.glob("backups/*.v2-keys.json")
         assert {"config", "initialize"} <= {
             entry["key"].rpartition("/")[2] for entry in json.loads(v2_keys_file.read_text())
         }

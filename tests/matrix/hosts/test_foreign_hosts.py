@@ -141,7 +141,7 @@ def test_copied_inventory_is_refused_under_another_cluster_name(lab3: Lab, tmp_p
         done = drive.run(lab3, *words, inventory=copy)
         assert done.code == exit_codes.REFUSED, done
         drive.assert_line(done, "n1:", f"is a member of the cluster {lab3.name}, not of other")
-    assert not (tmp_path / "snapshots").exists()
+    assert not (tmp_path / "backups").exists()
     # Under the right cluster name, these tasks need no certificate store.
     shutil.copy(lab3.inventory, copy)
     for task in ("status", "health", "members", "logs", "backup"):

@@ -20,7 +20,6 @@ from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.plan.steps.data import SetAside
-from etcdctl_remote.plan.steps.release import SaveSnapshot
 from etcdctl_remote.plan.steps.restore import PREPARED
 from etcdctl_remote.remote.fleet import Fleet
 from tests import exit_codes
@@ -178,13 +177,10 @@ touch /var/tmp/etcdctl-remote-snapshot.mine/file; ln -s /srv/theirs /var/tmp/etc
 """
 
 
-def test_snapshot_on_a_node_avoids_another_users_temporary_folder(lab3: Lab, tmp_path: Path) -> None:
+def test_a_drill_on_a_node_avoids_another_users_temporary_folder(lab3: Lab, tmp_path: Path) -> None:
     saved_cluster.restore(lab3)
-    first = lab3.nodes[0]
     with files_of_root(lab3):
         each(lab3.nodes, lambda node: execute(node, 'exec runuser -u nobody -- sh -euc "$1"', PLANT_FOLDERS))
-        # This one belongs to root, so the step takes it for its own leftover, and removes it.
-        execute(first, "mkdir /var/tmp/etcdctl-remote-snapshot.ours")
 
         # Without the lab's archives this computer has no etcd, so a node runs the test restore.
         text = lab3.inventory.read_text("utf-8")
@@ -195,17 +191,6 @@ def test_snapshot_on_a_node_avoids_another_users_temporary_folder(lab3: Lab, tmp
         (drill,) = done.json()["drills"]
         assert drill["ok"]
         assert drill["where"] in {node.name for node in lab3.nodes}
-
-        # Run the step that saves a snapshot on a node.
-        words = ("/usr/local/bin/etcdctl", f"--endpoints=https://{first.address}:2379")
-        files = (
-            f"--cacert={drive.PKI}/ca.crt",
-            f"--cert={drive.PKI}/etcdctl.crt",
-            f"--key={drive.PKI}/etcdctl.key",
-        )
-        with connect(lab3, first) as host:
-            SaveSnapshot(first.name, (*words, *files), tmp_path / "a.db").run(host, lambda done, total: None)
-    assert (tmp_path / "a.db").stat().st_size > 512
     for node in lab3.nodes:
         planted = (
             "etcdctl-remote\netcdctl-remote-snapshot.link\netcdctl-remote-snapshot.mine\ndrill.mine\nfile\n"

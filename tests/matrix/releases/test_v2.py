@@ -1,17 +1,18 @@
 """An upgrade to 3.6 clears what the v2 API has left, also after that API was turned off.
 
 If the keys were deleted, the members still have v2 data, but there is nothing to save. If they were left, the task saves
-them to a file first. That run is killed after the step that saves them, and the next run finishes.
+them to an encrypted file first. That run is killed after the step that saves them, and the next run finishes.
 """
 
 from __future__ import annotations
 
 import json
 
+import pyrage
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from tests.cluster import drive, invariants
+from tests.cluster import drive, invariants, secrets
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 
 pytestmark = pytest.mark.cluster
@@ -26,8 +27,9 @@ ETCDCTL_V2 = """cd /etc/etcd/pki/current; ETCDCTL_API=2 /usr/local/bin/etcdctl -
 @pytest.mark.parametrize("deleted", [True, False], ids=["deleted", "left"])
 def test_upgrade_to_3_6_clears_the_v2_data(lab_factory, deleted):
     lab = lab_factory(version="3.5.37")
-    keys = {"/app/a b?": "1", "/app/_hidden": "2"}
-    drive.edit(lab, settings="{enable-v2: true}")
+    keys = {"/app/a b?": secrets.STORED_VALUE, "/app/_hidden": "2"}
+    identity = pyrage.x25519.Identity.generate()
+    drive.edit(lab, settings="{enable-v2: true}", backup=f"{{encrypt: [{identity.to_public()}]}}")
     drive.deploy(lab)
     for key, value in keys.items():
         execute(lab.nodes[0], ETCDCTL_V2, "set", key, value)
@@ -47,10 +49,11 @@ def test_upgrade_to_3_6_clears_the_v2_data(lab_factory, deleted):
     done = drive.must(lab, *UPGRADE, "--confirm", lab.name)
     assert ("still have its data" if deleted else "an earlier run removed") in done.err
     if deleted:
-        assert list(lab.state.glob("snapshots/*/*.json")) == []
+        assert list(lab.state.glob("backups/*v2-keys*")) == []
     else:
-        (saved,) = lab.state.glob("snapshots/*/*-v2-keys.json")
-        assert {entry["key"]: entry["value"] for entry in json.loads(saved.read_text())} == {
+        (saved,) = lab.state.glob("backups/*.v2-keys.json.age")
+        entries = json.loads(pyrage.decrypt(saved.read_bytes(), [identity]))
+        assert {entry["key"]: entry["value"] for entry in entries} == {
             "/app": None,  # a directory has no value
             **keys,
         }

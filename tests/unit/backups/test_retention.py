@@ -224,3 +224,12 @@ def test_a_week_of_failed_drills_keeps_the_good_days_before_it():
     # The drills of the last seven days failed, and those of the seven days before passed.
     backups = [manifest(NOW - timedelta(days=days), drilled=days >= 7) for days in range(14)]
     assert kept_names(backups, keep_only(daily=7)) == {backup.name for backup in backups}
+
+
+@pytest.mark.parametrize(("days", "is_kept"), [(29, True), (31, False)])
+def test_the_last_backup_of_a_former_version_stays_for_30_days(days, is_kept):
+    first, last, *later = (manifest(NOW + timedelta(hours=hour)) for hour in range(4))
+    former = [replace(backup, version="3.5.37") for backup in (first, last)]
+    decisions = decide_retention([*former, *later], keep_only(last=1), NOW + timedelta(days=days))
+    kept = {decision.manifest.name for decision in decisions if decision.reasons}
+    assert kept == {later[-1].name, *([last.name] if is_kept else [])}

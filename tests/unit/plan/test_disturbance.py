@@ -65,7 +65,6 @@ HARMLESS = {
     "ReplaceOldUnit": "planned only after the stop of the host's member",
     "RemoveCopies": "of files that no process has open",
     "Remove": "planned only after the stop of the member that uses the files",
-    "SaveSnapshot": "reads",
     "SetAside": "checks that no etcd has the data open",
     "StartEtcd": "restarts only what systemd is about to start again: there is no process",
     "StartApiServer": "is about a client",

@@ -40,7 +40,6 @@ NOTHING_TO_KEEP = {
     "lib/temporary_etcd",
     "lib/temporary_root",
     "preflight/fsync.owner",
-    "releases/save_checked",
     "restore/edit.owner",
     "restore/revive.owner",
     "salvage/replay",

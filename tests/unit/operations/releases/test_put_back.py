@@ -206,9 +206,9 @@ def test_member_failing_after_a_finished_upgrade_is_not_rolled_back(
 
     world.broken = set()
     world.start("n2")
-    snapshot_count = len(world.snapshots)
+    backup_count = len(world.backups)
     upgrade(deployment, NEW)
-    assert len(world.snapshots) == snapshot_count + 1
+    assert len(world.backups) == backup_count + 1
     assert_runs_release(deployment, NEW)
 
 

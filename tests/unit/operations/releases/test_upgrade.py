@@ -47,13 +47,13 @@ def test_one_run_upgrades_through_all_intermediate_versions(
     plan = upgrade(deployment)
     assert len(deployment.shown) == 1, "asked once"
     assert restart_count(deployment) == 3 * releases_on_path  # three members
-    assert len(deployment.world.done) == plan.changes
-    assert len(release_world(deployment).snapshots) == 1
+    assert len(deployment.world.done) == plan.changes + 1  # the backup
+    assert len(release_world(deployment).backups) == 1
     assert release_world(deployment).ends == []  # no process exited right after its start
     assert_runs_release(deployment, NEWEST)
 
 
-def test_installs_checks_and_snapshot_come_before_the_first_restart(
+def test_installs_checks_and_backup_come_before_the_first_restart(
     deploy_release: DeploymentFactory,
 ) -> None:
     deployment = deploy_release("3.4.23")
@@ -64,7 +64,7 @@ def test_installs_checks_and_snapshot_come_before_the_first_restart(
         ("install etcd", 9),  # three releases on three hosts
         ("accepts its settings", 9),
         ("v2 API", 3),
-        ("save a snapshot", 1),
+        ("take a backup", 1),
     ):
         assert sum(word in step for step in steps[:first_restart]) == count
         assert sum(word in step for step in steps) == count

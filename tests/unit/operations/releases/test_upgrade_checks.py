@@ -9,8 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
-from datetime import UTC, datetime
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -20,14 +18,12 @@ from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.compare.member_lists import refuse_list_mismatch
 from etcdctl_remote.operations.releases import upgrade as upgrade_module
-from etcdctl_remote.operations.releases.release_change import plan_snapshot
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, DeploymentFactory
 from tests.unit.operations.releases.upgrades import (
     NEWEST,
     assert_runs_release,
     downgrade,
-    kill_after_step,
     release_world,
     upgrade,
 )
@@ -94,53 +90,6 @@ def test_upgrade_succeeds_with_log_rotation_enabled(deploy_release: DeploymentFa
     assert_runs_release(deployment, NEWEST)
 
 
-def install_by_hand(deployment: Deployment, node: str, version: str) -> None:
-    """Put another release on a node, as an operator would by hand."""
-    for machine in deployment.world.machines.values():
-        machine.releases.add(version)
-    release_world(deployment).runs[node] = Version.parse(version)
-    link = deployment.world.machines[node].paths["/usr/local/bin/etcd"]
-    deployment.world.machines[node].paths["/usr/local/bin/etcd"] = replace(
-        link, target=f"/opt/etcd/v{version}/etcd"
-    )
-
-
-def test_snapshot_is_saved_when_members_run_different_patches(deploy_release: DeploymentFactory) -> None:
-    """Mixed versions look like a resumed upgrade. But n2 was patched by hand, so there is no snapshot from its start."""
-    deployment = deploy_release("3.5.16")
-    install_by_hand(deployment, "n2", "3.5.17")
-    upgrade(deployment, Version(3, 5, 37))
-    assert len(release_world(deployment).snapshots) == 1
-    steps = [step for _, step in deployment.world.done]
-    snapshot_step = f"save a snapshot to {release_world(deployment).snapshots[0]}"
-    assert steps.index(snapshot_step) < steps.index("restart etcd")
-
-
-def test_resumed_upgrade_keeps_its_snapshot_unless_that_is_old(deploy_release: DeploymentFactory) -> None:
-    deployment = deploy_release("3.5.37")
-    upgrade(deployment, Version(3, 6, 18), pause=True)
-    plan = upgrade(deployment, Version(3, 6, 18), pause=True)
-    (path,) = release_world(deployment).snapshots
-    assert any(f"keeping the snapshot taken at its start ({path})" in note for note in plan.notes)
-
-    # The name of a snapshot begins with its date. Make it years old.
-    old = Path(path).name.replace(Path(path).name[:8], "20200102")
-    Path(path).rename(Path(path).with_name(old))
-    plan = upgrade(deployment, Version(3, 6, 18))
-    assert len(release_world(deployment).snapshots) == 2
-    assert not any("snapshot taken at its start" in note for note in plan.notes)
-
-
-def test_resumed_downgrade_keeps_its_snapshot_without_the_journal(
-    deploy_release: DeploymentFactory,
-) -> None:
-    deployment = deploy_release("3.7.5")
-    kill_after_step(deployment, "n2", lambda: downgrade(deployment, "3.6"))
-    deployment.cluster.source.with_suffix(".journal.jsonl").unlink(missing_ok=True)
-    downgrade(deployment, "3.6")
-    assert len(release_world(deployment).snapshots) == 1
-
-
 def test_upgrade_is_refused_if_members_have_different_member_lists(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.6.13")
     state = deployment.world.observe()
@@ -156,24 +105,6 @@ def test_upgrade_is_refused_if_members_have_different_member_lists(deploy_releas
         refuse_list_mismatch(deployment.cluster, disagreeing)
     assert "`replace-node --name n1` to copy the data from the other members" in caught.value.hint
     assert {name for name, why in caught.value.hosts.items() if "(learner)" in why} == {"n1"}
-
-
-def test_without_a_known_leader_the_snapshot_comes_from_another_member(
-    deploy_release: DeploymentFactory,
-) -> None:
-    deployment = deploy_release("3.5.37")
-    state = deployment.world.observe()
-    # All members name a leader with the ID 1, which no member has. Only n2 has applied all 999 entries.
-    leaderless = {
-        name: with_endpoint_fields(host, leader=1, raft_index=999) for name, host in state.hosts.items()
-    }
-    leaderless["n2"] = with_endpoint_fields(leaderless["n2"], raft_applied=999)
-    assert replace(state, hosts=leaderless).leader is None
-    assert plan_snapshot(deployment.cluster, replace(state, hosts=leaderless), datetime.now(UTC)).host == "n2"
-
-    uninstalled = {name: replace(host, installed=None) for name, host in leaderless.items()}
-    with pytest.raises(Refused, match="can provide a snapshot"):
-        plan_snapshot(deployment.cluster, replace(state, hosts=uninstalled), datetime.now(UTC))
 
 
 def with_endpoint_fields(host: HostState, **fields: Any) -> HostState:

@@ -33,9 +33,16 @@ def release_world(deployment: Deployment) -> ReleaseWorld:
 
 
 def upgrade(
-    deployment: Deployment, target: Version = NEWEST, *, pause: bool = False, dry_run: bool = False
+    deployment: Deployment,
+    target: Version = NEWEST,
+    *,
+    pause: bool = False,
+    dry_run: bool = False,
+    allow: str = "",
 ) -> Plan:
-    consent = unattended_consent(deployment.shown, dry_run=dry_run, confirm=deployment.cluster.name)
+    consent = unattended_consent(
+        deployment.shown, dry_run=dry_run, confirm=deployment.cluster.name, allow=allow
+    )
     return upgrade_module.upgrade(
         reload_inventory(deployment).session(), consent, upgrade_module.UpgradeRequest(target, pause)
     )

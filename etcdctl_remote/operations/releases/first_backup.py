@@ -1,0 +1,117 @@
+"""The backup that comes before the first restart of an upgrade or a downgrade. It is an ordinary one, as of `backup`.
+
+One location is enough. Going on without a usable backup is a danger: the plan shows it if no location answers, and the
+operator is asked again if that turns out only later. The backup comes before every step, so a no still changes nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime, timedelta
+
+from ...backups.listing import Listing, read_listing
+from ...backups.manifest import Manifest
+from ...backups.marks import BackupMark, marked, store_mark
+from ...backups.open import open_backup_store
+from ...backups.provenance import read_provenance
+from ...backups.store import BackupStore
+from ...desired.inventory.model import Version
+from ...engine.session.cache import work_folder
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
+from ...errors import Failed, Problem
+from ...plan.step import Plan
+from ...values.dangers import Circumstance, Danger
+from ..backups.save import BackupRequest, backup, refuse_locked_out
+
+RECENT = timedelta(days=1)
+"""The maximum age of the backup that an interrupted or paused change relies on."""
+
+
+@dataclass(frozen=True)
+class FirstBackup:
+    stores: tuple[BackupStore, ...] = ()
+    """The backup locations that answer."""
+    failures: tuple[str, ...] = ()
+    """Why the others do not."""
+    earlier: Manifest | None = None
+    """The backup of the half-done change that this run continues. It then needs no new one."""
+
+    @property
+    def forecast(self) -> Plan:
+        """Return the notes and the danger for the plan."""
+        if self.earlier:
+            return Plan(
+                "", notes=(f"the change of version has begun, and {self.earlier.name} is its backup",)
+            )
+        if not self.stores:
+            return _without_backup(self.failures)
+        places = ", ".join(store.url for store in self.stores)
+        skipped = (f"a backup location is left out: {failure}" for failure in self.failures)
+        return Plan("", notes=(f"first, a backup is taken into {places}", *skipped))
+
+    def take(self, session: Session, consent: Consent) -> None:
+        """Take the backup, if the forecast has announced it."""
+        if self.earlier or not self.stores:
+            return
+        if failures := _save(session, self.stores):
+            replace(consent, extend=lambda plan: plan).obtain(_without_backup(failures))
+
+
+def prepare_backup(session: Session, running: Collection[Version]) -> FirstBackup:
+    """Find the locations that answer, and in them the backup of a half-done change. `running` has the members' versions."""
+    cluster = session.cluster
+    refuse_locked_out(cluster)
+    provenance = read_provenance(cluster)
+    stores = []
+    failures = []
+    earlier: list[Manifest] = []
+    for place in cluster.backup.to:
+        try:
+            store = open_backup_store(place, cluster.source, session.ui.password)
+            listing = read_listing(store, cluster.name, provenance)
+        except Problem as problem:
+            failures.append(problem.what)
+            continue
+        stores.append(store)
+        if len(set(running)) > 1:
+            earlier += _of_half_done_change(listing, running)
+    return FirstBackup(tuple(stores), tuple(failures), next(iter(earlier), None))
+
+
+def _of_half_done_change(listing: Listing, running: Collection[Version]) -> Iterator[Manifest]:
+    """Mixed versions alone do not show that a backup was taken: a member may have been patched by hand."""
+    now = datetime.now(UTC)
+    names = marked(listing.marks, BackupMark.BEFORE_UPGRADE) - listing.doubts.keys()
+    for manifest in listing.manifests:
+        is_recent = now - manifest.taken_at < RECENT and not manifest.ahead(now)
+        if manifest.name in names and is_recent and Version.parse_leading(manifest.version) in running:
+            yield manifest
+
+
+def _save(session: Session, stores: Sequence[BackupStore]) -> Sequence[str]:
+    """Take a backup. Return why there is no usable one; empty if there is."""
+    try:
+        with work_folder() as folder:
+            saved = backup(session, stores, folder, BackupRequest())
+    except Failed as problem:
+        return [problem.what]
+    if saved.manifest.failed or not saved.stored_in:
+        return saved.problems
+    for warning in (*saved.problems, *saved.warnings):
+        session.ui.warn(warning)
+    for store in stores:
+        if store.url in saved.stored_in:
+            with suppress(Problem):  # without the mark, the next run takes another backup
+                store_mark(store, saved.manifest.name, BackupMark.BEFORE_UPGRADE)
+    session.ui.tell(f"{saved.manifest.name} is stored in {', '.join(saved.stored_in)}")
+    return ()
+
+
+def _without_backup(failures: Sequence[str]) -> Plan:
+    danger = Danger(
+        Circumstance.NO_BACKUP, f"there will be no backup from before this change: {'; '.join(failures)}"
+    )
+    return Plan("go on without a backup").with_dangers([danger])
