@@ -44,8 +44,10 @@ Pool = Callable[[labs.Shape, int], labs.Lab]
 
 
 def pytest_configure() -> None:
-    """Restore the SIGINT handler. If pytest is a background job, the programs that tests start would ignore Ctrl-C."""
+    """Ignore no signal. In a background job or under `nohup`, the programs that tests start would ignore it too."""
     signal.signal(signal.SIGINT, signal.default_int_handler)
+    if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
+        signal.signal(signal.SIGHUP, lambda number, frame: None)
 
 
 def pytest_itemcollected(item: pytest.Function) -> None:
