@@ -17,7 +17,6 @@ from pathlib import Path
 from ..errors import Damaged, Failed, Problem, Refused, Unreachable
 from ..remote.fleet import Fleet
 from .manifest import MAX_MANIFEST_BYTES, PKI, STAMP, SUFFIX, Manifest, NoManifest, name_of
-from .marks import Marks, find_marks
 from .provenance import Provenance
 from .store import BackupStore, at_most
 
@@ -37,7 +36,8 @@ class Listing:
     """Files that are named like backups, and why they do not count."""
     doubts: Mapping[str, str] = field(default_factory=dict)
     """The backups whose origin is not proven, and why."""
-    marks: Marks = field(default_factory=dict)
+    files: Collection[str] = ()
+    """The names of all files in the store."""
 
 
 def read_listing(store: BackupStore, cluster: str, provenance: Provenance | None = None) -> Listing:
@@ -60,7 +60,7 @@ def read_listing(store: BackupStore, cluster: str, provenance: Provenance | None
             manifests.append(answer)
     manifests.sort(key=lambda manifest: (manifest.taken_at, manifest.name), reverse=True)
     doubts = {manifest.name: why for manifest in manifests if (why := provenance.doubt(manifest))}
-    return Listing(tuple(manifests), files, unknown, doubts, find_marks(sizes, files))
+    return Listing(tuple(manifests), files, unknown, doubts, sizes.keys())
 
 
 def read_backwards(store: BackupStore, cluster: str, provenance: Provenance) -> Iterator[Manifest]:

@@ -7,10 +7,11 @@ signature: it can keep a backup, or raise or end a doubt, but never makes a back
 from __future__ import annotations
 
 import tempfile
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Mapping
 from enum import StrEnum
 from pathlib import Path
 
+from .listing import Listing
 from .store import BackupStore
 
 
@@ -36,9 +37,12 @@ Marks = Mapping[str, Collection[BackupMark]]
 """The marks of backups, by the backup's name. Backups without a mark are left out."""
 
 
-def find_marks(files: Collection[str], backups: Iterable[str]) -> Marks:
-    marks = {backup: [mark for mark in BackupMark if mark.file_of(backup) in files] for backup in backups}
-    return {backup: found for backup, found in marks.items() if found}
+def marks_of(listing: Listing, backup: str) -> list[BackupMark]:
+    return [mark for mark in BackupMark if mark.file_of(backup) in listing.files]
+
+
+def find_marks(listing: Listing) -> Marks:
+    return {backup: marks for backup in listing.manifest_files if (marks := marks_of(listing, backup))}
 
 
 def marked(marks: Marks, mark: BackupMark) -> set[str]:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from ...backups.manifest import Manifest
-from ...backups.marks import BackupMark
+from ...backups.marks import BackupMark, marks_of
 from ...backups.retention import ALWAYS, GIVEN_UP, Decision
 from ...local.installed import page
 from ...operations.backups.list import Listings, StoreListing
@@ -104,7 +104,7 @@ def _remarks(report: Listings, place: StoreListing) -> Iterator[Cell]:
             yield Cell(f"does not count: {decision.manifest.name}: {why}", "yellow")
         if why := _why_given_up(decision):
             yield Cell(f"kept: {decision.manifest.name}: {why}", "yellow")
-    if place.newest_drilled and UNDONE.intersection(place.listing.marks.get(place.newest_drilled.name, ())):
+    if place.newest_drilled and UNDONE.intersection(marks_of(place.listing, place.newest_drilled.name)):
         yield Cell(f"{place.newest_drilled.name} has data that an undo has replaced: run `backup`", "yellow")
     for warning in place.fewer_keys(report.read_at).values():
         yield Cell(warning, "yellow")
@@ -202,7 +202,7 @@ def _backup_document(decision: Decision, place: StoreListing) -> dict[str, objec
         "fell_from": manifest.fell_from or None,
         "kept_for": list(decision.reasons),
         "given_up": _why_given_up(decision) or None,
-        "marks": list(place.listing.marks.get(manifest.name, ())),
+        "marks": marks_of(place.listing, manifest.name),
         "ahead": decision.ahead or None,
         "doubt": place.listing.doubts.get(manifest.name),
     }

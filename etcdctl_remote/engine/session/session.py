@@ -6,17 +6,19 @@ An operation never learns how these were made: see `etcdctl_remote.tasks.runner.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any, Self, TypeVar
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Problem, UsageError, none_reached
+from ...etcd_api.gateway import ERRORS, MemberApi
+from ...observed.member.answers import TIMEOUT
 from ...plan.journal_entries import Entry, entries, journal_path, read_lines
 from ...remote.fleet import Fleet
 from .contact import Contact
 from .local_certificates import LocalCertificates, StoreAccess
 from .records import Records
-from .stray_records import unrecorded_strays
 from .user_interface import UserInterface
 
 if TYPE_CHECKING:
@@ -26,6 +28,8 @@ if TYPE_CHECKING:
     from ...plan.journal import Journal
     from ...plan.step import Plan, Stage, Step
     from .observer import Observer
+
+Answer = TypeVar("Answer")
 
 
 def _our_observer(*arguments: Any) -> Observer:
@@ -90,6 +94,8 @@ class Session:
     def observe(
         self, paths: Mapping[str, Sequence[str]] | None = None, dials: Collection[str] = ()
     ) -> ClusterState:
+        from .stray_records import unrecorded_strays  # noqa: PLC0415 (as in `_our_observer`)
+
         state = self.observer.observe(paths, dials)
         for stray in unrecorded_strays(self.cluster, state):
             self.record_sighting("observation", stray, f"{stray.host} has its data in {stray.data}")
@@ -202,6 +208,21 @@ class ConfirmedSession(Session):
     def take_back(self, undo: Plan) -> None:
         """Undo a confirmed step that has failed, within the accepted risks. That needs no further confirmation."""
         self.allowing(*map(type, undo.steps)).execute(undo)
+
+
+def ask_first_member(session: Session, question: Callable[[MemberApi], Answer]) -> Answer | None:
+    """Return the answer of the first member that gives one, or None. This needs no observation, and can run beside one."""
+    connections = session.contact.connections
+    if connections is None:
+        return None
+    serving = [name for name, host in dict(session.contact.last_seen).items() if host.health.serves_reads]
+    for name in sorted(session.fleet.hosts, key=lambda name: name not in serving):  # serving ones first
+        host = session.fleet.hosts[name]
+        with suppress(*ERRORS):
+            address = session.cluster.node(name).bind_address
+            with closing(connections.connect(host, address, session.cluster.ports.client, TIMEOUT)) as etcd:
+                return question(etcd)
+    return None
 
 
 def require_addresses(cluster: ClusterSpec) -> ClusterSpec:

@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from ...engine.session.first_member import ask_first_member
-from ...engine.session.session import Session
+from ...engine.session.session import Session, ask_first_member
 from ...observed.connectivity.setup import Url, public
 from ...observed.diagnosis.finding import Clue, Layer, StatusFinding
 from ...observed.member.auth import user_names

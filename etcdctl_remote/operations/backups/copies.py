@@ -16,7 +16,7 @@ from functools import cached_property
 from ...backups.cloud import Bucket
 from ...backups.listing import manifest_files, read_best_manifest, read_listing
 from ...backups.manifest import Manifest, NoManifest
-from ...backups.marks import BackupMark
+from ...backups.marks import BackupMark, find_marks
 from ...backups.order import newest_first
 from ...backups.provenance import Provenance
 from ...backups.store import BackupStore
@@ -217,7 +217,7 @@ def _read_catalog(
         catalog.without_manifest |= listing.unknown
         for backup in listing.manifests:
             catalog.add(backup, proven=backup.name not in listing.doubts)
-        for name, marks in listing.marks.items():
+        for name, marks in find_marks(listing).items():
             catalog.marks.setdefault(name, set()).update(marks)
     for store in stores:
         if store.url in catalog.silent:

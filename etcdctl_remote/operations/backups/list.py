@@ -12,6 +12,7 @@ from ...backups.damaged_files import without_damaged
 from ...backups.listing import Listing, read_listing
 from ...backups.losses import describe_fewer_keys, recent_losses
 from ...backups.manifest import Manifest
+from ...backups.marks import find_marks
 from ...backups.provenance import read_provenance
 from ...backups.retention import Decision, decide_retention
 from ...backups.store import BackupStore
@@ -137,7 +138,7 @@ def read_listings(
             unproven=unproven,
             journal_order=provenance.journal_order,
             version=cluster.version,
-            marks=listing.marks,
+            marks=find_marks(listing),
         )
         if check_files:
             listing = without_damaged(store, listing, decide)

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
 from ...backups.manifest import Manifest
+from ...backups.marks import marks_of
 from ...backups.store import BackupStore
 from ...engine.session.consent import Declined
 from ...errors import Problem
@@ -61,7 +62,7 @@ def _delete_expired(store: BackupStore, place: StoreListing, tell: Listener) -> 
             if backup.pki:  # the file with the encrypted certificate store
                 store.remove(backup.pki)
             store.remove(backup.name)
-            marks = (mark.file_of(backup.name) for mark in place.listing.marks.get(backup.name, ()))
+            marks = (mark.file_of(backup.name) for mark in marks_of(place.listing, backup.name))
             for name in (*marks, *manifests):
                 store.remove(name)
         except Problem as problem:

@@ -14,8 +14,7 @@ from ...engine import tokens
 from ...engine.change import ChangeRun, Part
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.consent import Consent
-from ...engine.session.first_member import ask_first_member
-from ...engine.session.session import ConfirmedSession, Session
+from ...engine.session.session import ConfirmedSession, Session, ask_first_member
 from ...engine.session.task_policy import ClientUpdate
 from ...errors import Failed, Problem, Refused, mark_unchanged
 from ...observed.clients.accounts import auth_is_on

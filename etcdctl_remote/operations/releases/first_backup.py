@@ -13,7 +13,7 @@ from datetime import UTC, datetime, timedelta
 
 from ...backups.listing import Listing, read_listing
 from ...backups.manifest import Manifest
-from ...backups.marks import BackupMark, marked, store_mark
+from ...backups.marks import BackupMark, find_marks, marked, store_mark
 from ...backups.open import open_backup_store
 from ...backups.provenance import read_provenance
 from ...backups.store import BackupStore
@@ -84,7 +84,7 @@ def prepare_backup(session: Session, running: Collection[Version]) -> FirstBacku
 def _of_half_done_change(listing: Listing, running: Collection[Version]) -> Iterator[Manifest]:
     """Mixed versions alone do not show that a backup was taken: a member may have been patched by hand."""
     now = datetime.now(UTC)
-    names = marked(listing.marks, BackupMark.BEFORE_UPGRADE) - listing.doubts.keys()
+    names = marked(find_marks(listing), BackupMark.BEFORE_UPGRADE) - listing.doubts.keys()
     for manifest in listing.manifests:
         is_recent = now - manifest.taken_at < RECENT and not manifest.ahead(now)
         if manifest.name in names and is_recent and Version.parse_leading(manifest.version) in running:

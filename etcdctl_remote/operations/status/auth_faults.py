@@ -8,8 +8,7 @@ from dataclasses import dataclass
 from ...desired.inventory.abilities import has_store
 from ...desired.inventory.client_limits import CHOOSE_AUTH, unenforced_limits
 from ...desired.inventory.model import ClusterSpec
-from ...engine.session.first_member import ask_first_member
-from ...engine.session.session import Session
+from ...engine.session.session import Session, ask_first_member
 from ...observed.clients.accounts import auth_is_on
 from ...values.codes import Coded
 from ..unfinished.passwords import password_changes

@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import suppress
 
-from ...engine.session.first_member import ask_first_member
-from ...engine.session.session import Session
+from ...engine.session.session import Session, ask_first_member
 from ...errors import UsageError
 from ...etcd_api.gateway import MemberApi
 from ...observed.clients.accounts import is_ours

@@ -25,7 +25,6 @@ from invoke.tasks import Task
 from ...console.terminal.std_streams import ensure_streams
 from ...errors import BadInventory, Failed, Interrupted, LeftAtQuestion, Problem, UsageError, unwrap_interrupt
 from ...values.secret import redact
-from .allow import parse_allowed
 from .inventory_choice import ENVIRONMENT, choose_inventory
 from .last_lines import ending_with_unfinished
 from .printed_commands import commands, remember_inventory
@@ -143,7 +142,10 @@ def refuse_flags(arguments: Mapping[str, Any]) -> None:
             if isinstance(word, str):
                 _refuse_value(name, word)
     choose_output(arguments.get("output", "text"))
-    parse_allowed(arguments.get("allow", ()))
+    if codes := arguments.get("allow"):
+        from .allow import parse_allowed
+
+        parse_allowed(codes)
 
 
 def _refuse_value(name: str, value: str) -> None:

@@ -18,7 +18,6 @@ from invoke.exceptions import Exit
 
 from ...engine.session.task_policy import StoreUse, TaskPolicy, read_policy
 from ...engine.session.user_interface import UserInterface
-from .allow import parse_allowed
 from .deferred import Deferred
 from .flags import ShortFlagTask, choose_inventory, command
 from .last_lines import remember_unfinished
@@ -190,6 +189,8 @@ def run_and_report(
 def _consent_for(
     session: Session, out: Output, flags: ChangeFlags, followers: Collection[Callable[[Plan], None]]
 ) -> Consent:
+    from .allow import parse_allowed
+
     if session.journal:
         followers = [*followers, session.journal.plan]
     return replace(

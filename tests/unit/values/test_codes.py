@@ -51,7 +51,6 @@ destroyed, disk-unmounted, downgrade-unfinished, etcd-error, even-voters, few-in
 foreign-endpoint, frozen, host-busy, hosts-blank, inventory-outdated, just-booted, known-bugs, learner, locks-out,
 log-began-anew, masked, member-change-unfinished, members-differ, mixed-versions, namespace-orphaned,
 namespace-terminating, needs-repair, never-started, new-address, newer-data, newer-patch, no-cause-found, no-leader,
-no-backup,
 no-other-leader, no-peer-link, no-quorum, no-response, no-spare, no-tls, no-writes, not-a-member, not-adoptable,
 not-checked, not-in-inventory, not-in-plan, not-installed, not-managed, not-ours, not-replaceable, not-running,
 only-voter, other-version, outage, password-change-unfinished, patroni-paused, plain-clients, quorum-unknown,
