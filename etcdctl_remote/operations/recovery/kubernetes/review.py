@@ -52,7 +52,19 @@ def review_keys(
         if objects
     )
     plan = Plan("", notes=tuple(notes)).then(_written_anyway(_obstacles(writes, live, naming), naming))
+    doomed = [key for key, obj in overwrites.items() if obj.deleting or key in orphans]
+    plan = plan.with_dangers(_deleted_by_overwrite(live.get(doomed), naming))
     return plan.then(effects.judge(effects.Writes(writes, orphans, disowned, foreign), live, naming))
+
+
+def _deleted_by_overwrite(present: Objects, naming: Naming) -> Iterator[Danger]:
+    """Name the live objects that get a former value which Kubernetes deletes. `--namespace` writes no such value."""
+    if lasting := [obj for obj in present.values() if not is_left_to_controllers(obj)]:
+        yield Danger(
+            Circumstance.DELETES_DEPENDENTS,
+            "these exist now, but `--overwrite` makes Kubernetes delete them, with all that they own or contain: "
+            f"{naming.listed(lasting)}. Choose other keys, or another backup",
+        )
 
 
 def _written_anyway(blocked: Collection[KubeObstacle], naming: Naming) -> Plan:

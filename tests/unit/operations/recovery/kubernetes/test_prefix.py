@@ -201,3 +201,19 @@ def test_many_warnings_of_one_kind_are_counted_but_every_binding_is_named(kube):
     *jobs, bindings = losses(kube.restore(backup, b"/registry/", dry_run=True))
     assert (bindings.count("RoleBinding/"), len(jobs)) == (150, MAX_WARNINGS)
     assert jobs[-1].endswith(f"(and {150 - MAX_WARNINGS} more of this kind)")
+
+
+@pytest.mark.parametrize(
+    ("former", "present"),
+    [
+        pytest.param(SHOP.but(deleting=True), SHOP.but(life="new"), id="it was being deleted"),
+        pytest.param(Stored("Secret", "db", owners=(WEB,)), Stored("Secret", "db"), id="its owner is gone"),
+    ],
+)
+def test_overwriting_an_object_with_one_that_kubernetes_deletes_is_a_danger(kube, former, present):
+    kube.etcd.put(*OUTSIDE, *BASE, former)
+    backup = kube.backup()
+    kube.etcd.put(present)
+    with pytest.raises(Refused, match="--allow deletes-dependents"):
+        kube.restore(backup, former.key, overwrite=True, confirm="demo")
+    assert kube.etcd.transactions == []
