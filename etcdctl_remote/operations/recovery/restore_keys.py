@@ -89,7 +89,7 @@ def _plan(
     present = digests(member.read(former.selection))
     planner = KeyPlanner(request, former.entries, former.objects, present, step, member.objects, patroni_keys)
     plan = planner.plan()
-    return plan.then(foreign_warning) if plan else plan.with_notes(foreign_warning.notes)
+    return plan.then(foreign_warning) if plan else plan
 
 
 def describe_success(wanted: Selection | NamespaceKeys, plan: Plan) -> str:
