@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 
 from ...errors import Refused, mark_unchanged
@@ -73,14 +74,18 @@ def evidence_for(survey: CopySurvey, member: DataCopy) -> OtherCopies:
 
 
 def newer_backup(ranking: CopyRanking, member: DataCopy, revision: int | None = None) -> DataCopy | None:
-    """Return the best backup with writes that `member` lacks. After a salvage, `revision` is the member's exact one."""
+    return next(newer_backups(ranking, member, revision), None)
+
+
+def newer_backups(ranking: CopyRanking, member: DataCopy, revision: int | None) -> Iterator[DataCopy]:
+    """List the backups with writes that `member` lacks, the best first. After a salvage, `revision` is its exact one."""
     exact = member if revision is None else replace(member, revision=revision)
 
     def is_newer(copy: DataCopy) -> bool:
         has_longer_log = copy.kind is CopyKind.STRAY and copy.position > member.position
         return has_longer_log or is_provably_newer(copy, exact)
 
-    return next(filter(is_newer, _related_backups(ranking, member)), None)
+    return filter(is_newer, _related_backups(ranking, member))
 
 
 def refuse_older(ranking: CopyRanking, member: DataCopy, backup: DataCopy | None) -> None:

@@ -36,7 +36,7 @@ from ...observed.diagnosis.best_copy import cluster_size, start_is_enough
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState
 from ...plan.step import Plan
-from ..backups.best_member import agreeing_log, choose_member, newer_backup, refuse_older
+from ..backups.best_member import agreeing_log, choose_member, newer_backup, newer_backups, refuse_older
 from ..backups.copy_survey import CopySurvey
 from ..backups.damaged_members import SalvageRequest
 from ..backups.marking import mark_given_up
@@ -155,10 +155,10 @@ def _newer_member(ranking: CopyRanking, member: DataCopy) -> DataCopy | None:
 
 
 def _keep_newer_backup(survey: CopySurvey, member: DataCopy, revision: int | None = None) -> None:
-    """Keep pruning from a backup whose last writes this recovery gives up."""
-    backup = newer_backup(survey.ranking, member, revision)
-    if backup and backup.kind is CopyKind.BACKUP:
-        mark_given_up(survey.session, backup.name)
+    """Keep pruning from the best stored backup with writes that this recovery gives up. A host's copy does not last."""
+    newer = newer_backups(survey.ranking, member, revision)
+    if stored := next((copy for copy in newer if copy.kind is CopyKind.BACKUP), None):
+        mark_given_up(survey.session, stored.name)
 
 
 def _agrees_with_source(node: str, note: RestoreNote) -> bool:

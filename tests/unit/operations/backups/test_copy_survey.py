@@ -59,9 +59,21 @@ def test_recover_takes_data_that_is_older_than_a_backup_only_from_a_named_member
         operator.recover("n1")
     replace(operator, allow="gives-up-writes").recover("n1")
     assert operator.world.holds() == [list(WRITES[: STALE.writes])] * 3
+    assert kept_as_given_up(operator) == [backup]
+
+
+def kept_as_given_up(operator):
     cluster = operator.session().cluster
     (place,) = read_listings(cluster, open_backup_stores(cluster), datetime.now(UTC)).places
-    assert [decision.manifest.name for decision in place.verdicts if GIVEN_UP in decision.reasons] == [backup]
+    return [decision.manifest.name for decision in place.verdicts if GIVEN_UP in decision.reasons]
+
+
+def test_a_backup_that_recover_passes_over_stays_also_if_a_timer_has_a_newer_one(operator):
+    backup = operator.back_up(writes=6)
+    operator.back_up(writes=7, node="n2")
+    operator.apply_fates(STALE, EMPTIED, EMPTIED)
+    replace(operator, allow="gives-up-writes").recover("n1")
+    assert kept_as_given_up(operator) == [backup]
 
 
 def test_a_script_must_allow_the_recovery_from_a_member_that_is_behind_another(operator):
