@@ -82,6 +82,9 @@ def restore(
     other_members.refuse_running(installation, state)
 
     installation = installation.with_release(state, dry_run=consent.dry_run)
+    interrupted = resume.interrupted_run(installation, state)
+    if interrupted and interrupted.task == "restore":  # its half-placed data would look like a better copy
+        named = True
     trial_site = DrillSite(session, state, cluster.version)
     keys_in_backup = start_in_background(old_keys.read_from_file, backup.path)
     other_copies = start_in_background(partial(better_copies, session, state, backup, named=named))
@@ -96,7 +99,7 @@ def restore(
         backup.path,
         command=revisions.restore_command_with_bump(cluster, state, revision, at),
         at=at,
-        interrupted_run=resume.interrupted_run(installation, state),
+        interrupted_run=interrupted,
         origin=backup.checksum,
         backup=backup.name,
         pause=Pause.of(session, keys_in_backup.result(), folder),

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import UTC, datetime
+from functools import partial
 
 import pytest
 
@@ -25,9 +26,12 @@ from etcdctl_remote.operations.backups import without_quorum
 from etcdctl_remote.operations.backups.damaged_members import SalvageRequest
 from etcdctl_remote.operations.backups.list import read_listings
 from etcdctl_remote.operations.recovery.better_copies import better_copies
+from etcdctl_remote.operations.recovery.restore import restore
 from etcdctl_remote.plan.journal_entries import StrayData
-from tests.simulation.damaged_cluster import OTHER_DIRECTORY, WRITES, Fate
+from etcdctl_remote.plan.steps.restore import SwapData
+from tests.simulation.damaged_cluster import OTHER_DIRECTORY, WRITES, Fate, time_of
 from tests.simulation.disasters import WITHOUT_QUORUM, new_disaster_operator
+from tests.simulation.rebuilds import RESTORE
 
 CURRENT = Fate.CURRENT
 STALE = Fate.STALE
@@ -98,6 +102,22 @@ def test_latest_is_a_danger_after_a_loss_if_a_better_copy_is_left(operator, fate
     assert better_copies(session, state, backup, named=True).dangers == ()
     dangers = better_copies(session, state, backup, named=False).dangers
     assert [danger.code for danger in dangers] == ["gives-up-writes"] * is_danger
+
+
+def test_latest_continues_a_restore_that_has_put_its_data_on_one_blank_host(tmp_path, monkeypatch):
+    operator = new_disaster_operator("attached", tmp_path, monkeypatch)
+    backup = operator.backups[operator.back_up(writes=6, taken_at=time_of(0))]
+    operator.apply_fates(EMPTIED, EMPTIED, EMPTIED)
+
+    def restore_latest(operator):
+        return operator._run(RESTORE, partial(restore, named=False), backup, operator.folder)
+
+    steps = restore_latest(operator.copy()).steps
+    first_swap = next(index for index, step in enumerate(steps) if isinstance(step, SwapData))
+    operator.kill(restore_latest, steps=first_swap + 1)
+    operator.world.without_leader_yet.add("n1")  # restored data that has never been started
+    restore_latest(operator)
+    operator.assert_serves(*WRITES[:6])
 
 
 def test_recover_does_not_prefer_a_member_that_it_cannot_examine_to_a_later_backup(operator, monkeypatch):
