@@ -20,8 +20,7 @@ from ...observed.data.copies import (
     rank,
     written_at,
 )
-from ...observed.diagnosis.best_copy import command_for, describe
-from ...observed.diagnosis.data_loss import quorum_has_data
+from ...observed.diagnosis.best_copy import command_for, describe, start_is_enough
 from ...observed.state import ClusterState
 from ...plan.step import LossNote, Plan
 from ...values.codes import Coded
@@ -53,10 +52,12 @@ def better_copies(session: Session, state: ClusterState, backup: FetchedBackup, 
             ranking = CopySurvey(session, state, read_logs(session, state, tell=False), folder).ranking
     chosen = copy_of_backup(backup.manifest)
     notes = Plan("", notes=tuple(compare_with(chosen, ranking)))
-    if named or state.has_quorum or quorum_has_data(session.cluster, state):
+    has_loss = choice.ahead or not (state.has_quorum or start_is_enough(session.cluster, state, ranking))
+    if named or not has_loss:
         return notes
-    best = ranking.best
-    return notes.then(passing_over(best, chosen)) if best and _is_better(best, chosen) else notes
+    bests = (history.best for history in ranking.candidates if history.best)
+    better = next((best for best in bests if _is_better(best, chosen)), None)
+    return notes.then(passing_over(better, chosen)) if better else notes
 
 
 def _is_better(best: DataCopy, chosen: DataCopy) -> bool:

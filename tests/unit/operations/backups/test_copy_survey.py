@@ -90,6 +90,8 @@ def test_a_script_must_allow_the_recovery_from_a_member_that_is_behind_another(o
     ("fates", "is_danger"),
     [
         pytest.param((CURRENT, EMPTIED, EMPTIED), True, id="a survivor is newer"),
+        pytest.param((CURRENT, STALE, STALE), True, id="a majority is behind"),
+        pytest.param((CURRENT, Fate.STARTED_EMPTY, Fate.STARTED_EMPTY), True, id="an empty majority serves"),
         pytest.param((EMPTIED, EMPTIED, EMPTIED), False, id="nothing is left"),
         pytest.param((CURRENT, CURRENT, CURRENT), False, id="a stopped cluster goes back"),
     ],
