@@ -65,8 +65,13 @@ def _is_better(best: DataCopy, chosen: DataCopy) -> bool:
     if best.kind is CopyKind.MOVED_ASIDE or best.history_label == AFTER_LOSS:
         return False
     if best.cluster_id == chosen.cluster_id:
-        return is_provably_newer(best, chosen)
+        return is_provably_newer(best, chosen) or salvages_more(best, chosen)
     return written_at(best) > written_at(chosen)
+
+
+def salvages_more(copy: DataCopy, other: DataCopy) -> bool:
+    """Whether a damaged copy has later writes in its log. Its proven revision is only that of the log's base."""
+    return copy.damaged and other.revision is not None and (copy.revision or 0) > other.revision
 
 
 def passing_over(better: DataCopy, chosen: DataCopy) -> Plan:

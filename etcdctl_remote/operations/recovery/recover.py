@@ -47,7 +47,7 @@ from ..backups.surviving_logs import Survivor, read_logs, require_log
 from ..patroni import old_keys
 from ..patroni.rebuild_pause import Pause
 from . import other_members, resume, revisions
-from .better_copies import passing_over
+from .better_copies import passing_over, salvages_more
 from .from_damaged import recover_salvaged, salvage_for_rebuild
 from .from_survivor import SNAPSHOT, Choice, copy_and_switch, log_notes, loss_note, plan
 from .lost_quorum import refuse_quorum, refuse_startable
@@ -149,7 +149,8 @@ def _newer_member(ranking: CopyRanking, member: DataCopy) -> DataCopy | None:
     """Return the member whose log continues that of `member` with writes. A longer log may have only elections."""
     for copy in members_by_log(ranking.history_of(member)):
         has_more_writes = member.revision is not None and copy.proven_revision > member.revision
-        if copy.usable and copy.position > member.position and has_more_writes:
+        is_ahead = copy.usable and copy.position > member.position
+        if is_ahead and (has_more_writes or salvages_more(copy, member)):
             return copy
     return None
 

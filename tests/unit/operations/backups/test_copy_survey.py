@@ -80,8 +80,9 @@ def test_a_backup_that_recover_passes_over_stays_also_if_a_timer_has_a_newer_one
     assert kept_as_given_up(operator) == [backup]
 
 
-def test_a_script_must_allow_the_recovery_from_a_member_that_is_behind_another(operator):
-    operator.apply_fates(STALE, CURRENT, EMPTIED)
+@pytest.mark.parametrize("ahead", [CURRENT, DAMAGED])
+def test_a_script_must_allow_the_recovery_from_a_member_that_is_behind_another(operator, ahead):
+    operator.apply_fates(STALE, ahead, EMPTIED)
     with pytest.raises(Refused, match=r"run `recover --node n2`.*--allow gives-up-writes"):
         operator.recover("n1")
 
@@ -92,6 +93,7 @@ def test_a_script_must_allow_the_recovery_from_a_member_that_is_behind_another(o
         pytest.param((CURRENT, EMPTIED, EMPTIED), True, id="a survivor is newer"),
         pytest.param((CURRENT, STALE, STALE), True, id="a majority is behind"),
         pytest.param((CURRENT, Fate.STARTED_EMPTY, Fate.STARTED_EMPTY), True, id="an empty majority serves"),
+        pytest.param((DAMAGED, EMPTIED, EMPTIED), True, id="a damaged survivor has a newer log"),
         pytest.param((EMPTIED, EMPTIED, EMPTIED), False, id="nothing is left"),
         pytest.param((CURRENT, CURRENT, CURRENT), False, id="a stopped cluster goes back"),
     ],
