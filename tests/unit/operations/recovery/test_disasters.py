@@ -203,6 +203,9 @@ def follow_advice(disaster, folder, monkeypatch):
         if not disaster.newest and command == "restore --from latest":
             return plans  # no copy is known, so only a backup from elsewhere can help
         write_and_check_health(operator, disaster.writes, written)
+        # The operator has chosen the serving data, and so allows that the other side's writes are given up.
+        has_chosen = command.startswith("replace-node") and "backup --accept" in plans
+        operator.allow = "gives-up-writes" if has_chosen else ""
         plans[command] = run_advised(operator, command, disaster)
         if plans[command].dangers:  # the operator has confirmed that the clients' writes may be lost
             kept = set().union(*operator.world.served().values())
