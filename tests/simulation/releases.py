@@ -245,7 +245,7 @@ def fake_backup(session: Any, stores: Any, folder: Path, request: Any) -> SavedB
     backup = with_checksums(replace(manifest(taken_at), version=str(min(world.runs.values()))))
     snapshot = SnapshotFile(session, folder / backup.name)
     snapshot.path.write_bytes(snapshot_bytes(backup))
-    saved = publish(StageReporter(session, total=1), stores, backup, snapshot)
+    saved = publish(StageReporter(session, total=1), stores, backup, snapshot, request.pki)
     world.backups.append(saved.manifest.name)
     world.done.append(("", "take a backup"))
     return saved

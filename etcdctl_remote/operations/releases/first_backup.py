@@ -24,7 +24,7 @@ from ...engine.session.session import Session
 from ...errors import Failed, Problem
 from ...plan.step import Plan
 from ...values.dangers import Circumstance, Danger
-from ..backups.save import BackupRequest, backup, refuse_locked_out
+from ..backups.save import BackupRequest, backup, refuse_locked_out, seal_pki
 
 RECENT = timedelta(days=1)
 """The maximum age of the backup that an interrupted or paused change relies on."""
@@ -38,6 +38,8 @@ class FirstBackup:
     """Why the others do not."""
     earlier: Manifest | None = None
     """The backup of the half-done change that this run continues. It then needs no new one."""
+    with_pki: bool = False
+    """Whether the last backup has the certificate store. So must this one, because a restore takes it from the latest."""
 
     @property
     def forecast(self) -> Plan:
@@ -56,7 +58,7 @@ class FirstBackup:
         """Take the backup, if the forecast has announced it."""
         if self.earlier or not self.stores:
             return
-        if failures := _save(session, self.stores):
+        if failures := _save(session, self.stores, with_pki=self.with_pki):
             replace(consent, extend=lambda plan: plan).obtain(_without_backup(failures))
 
 
@@ -68,6 +70,7 @@ def prepare_backup(session: Session, running: Collection[Version]) -> FirstBacku
     stores = []
     failures = []
     earlier: list[Manifest] = []
+    newest: list[Manifest] = []
     for place in cluster.backup.to:
         try:
             store = open_backup_store(place, cluster.source, session.ui.password)
@@ -76,9 +79,11 @@ def prepare_backup(session: Session, running: Collection[Version]) -> FirstBacku
             failures.append(problem.what)
             continue
         stores.append(store)
+        newest += listing.manifests[:1]
         if len(set(running)) > 1:
             earlier += _of_half_done_change(listing, running)
-    return FirstBackup(tuple(stores), tuple(failures), next(iter(earlier), None))
+    with_pki = bool(cluster.backup.encrypt) and any(manifest.pki for manifest in newest)
+    return FirstBackup(tuple(stores), tuple(failures), next(iter(earlier), None), with_pki)
 
 
 def _of_half_done_change(listing: Listing, running: Collection[Version]) -> Iterator[Manifest]:
@@ -91,11 +96,12 @@ def _of_half_done_change(listing: Listing, running: Collection[Version]) -> Iter
             yield manifest
 
 
-def _save(session: Session, stores: Sequence[BackupStore]) -> Sequence[str]:
+def _save(session: Session, stores: Sequence[BackupStore], *, with_pki: bool) -> Sequence[str]:
     """Take a backup. Return why there is no usable one; empty if there is."""
+    request = BackupRequest(pki=seal_pki(session.cluster) if with_pki else b"")
     try:
         with work_folder() as folder:
-            saved = backup(session, stores, folder, BackupRequest())
+            saved = backup(session, stores, folder, request)
     except Failed as problem:
         return [problem.what]
     if saved.manifest.failed or not saved.stored_in:

@@ -37,10 +37,12 @@ def test_an_upgrade_leaves_only_an_encrypted_backup_which_outlasts_pruning(lab_f
     assert invariants.running_releases(lab) == {node.name: OLD}
 
     share.mkdir()
+    drive.must(lab, "backup", "--with-pki")
     drive.must(lab, "upgrade", "--to", NEW, *confirm)
-    (of_old_version,) = share.glob("etcd/*.db.age")
+    _, of_old_version = sorted(share.glob("etcd/*.db.age"))
+    assert of_old_version.with_suffix(".pki.age").exists()
     assert secrets.plain_copies(lab) == []
-    drive.must(lab, "backup")
+    drive.must(lab, "backup", "--with-pki")
     drive.must(lab, "backup.prune", "-y")
     assert of_old_version.exists()
 

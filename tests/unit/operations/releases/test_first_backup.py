@@ -14,6 +14,7 @@ from etcdctl_remote.backups.listing import read_listing
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.observed.data.v2_store import V2Key
+from etcdctl_remote.operations.backups.save import BackupRequest
 from etcdctl_remote.operations.releases import first_backup
 from etcdctl_remote.operations.releases.v2_keys_file import V2KeysFile
 from tests.simulation.deployment import Deployment
@@ -47,7 +48,7 @@ def install_by_hand(deployment: Deployment, node: str, version: str) -> None:
 
 def test_a_member_that_was_patched_by_hand_is_no_half_done_change(deploy_release, tmp_path):
     deployment = deploy_release("3.5.16")
-    fake_backup(deployment.session(), [default_location(deployment)], tmp_path, None)  # as cron's
+    fake_backup(deployment.session(), [default_location(deployment)], tmp_path, BackupRequest())  # as cron's
     install_by_hand(deployment, "n2", "3.5.17")
     upgrade(deployment, Version(3, 5, 37))
     assert len(release_world(deployment).backups) == 2
@@ -71,6 +72,16 @@ def test_a_killed_downgrade_takes_no_second_backup_without_the_journal(deploy_re
     deployment.cluster.source.with_suffix(".journal.jsonl").unlink(missing_ok=True)
     downgrade(deployment, "3.6")
     assert len(release_world(deployment).backups) == 1
+
+
+@pytest.mark.parametrize("pki", [b"", b"the store"])
+def test_the_backup_has_the_certificates_if_the_last_one_has(deploy_release, tmp_path, pki):
+    recipient = str(pyrage.x25519.Identity.generate().to_public())
+    deployment = configure_backups(deploy_release("3.5.37"), encrypt=[recipient])
+    fake_backup(deployment.session(), [default_location(deployment)], tmp_path, BackupRequest(pki=pki))
+    upgrade(deployment, NEW)
+    manifests = read_listing(default_location(deployment), "demo").manifests
+    assert [bool(manifest.pki) for manifest in manifests] == [bool(pki)] * 2
 
 
 def test_one_location_is_enough(deploy_release):
