@@ -47,4 +47,7 @@ def _is_second_try(last: RestoreNote, backup: FetchedBackup) -> bool:
 def _has_no_newer_writes(state: ClusterState, last: RestoreNote, backup_revision: int | None) -> bool:
     """Whether the cluster is seen at the backup's revision, or at the one to which the `last` run has raised it."""
     newest = max((endpoint.revision for endpoint in state.endpoints.values()), default=0)
-    return state.has_quorum and newest in (backup_revision, revisions.lowest_first_revision(last.began))
+    raised = revisions.lowest_first_revision(last.began)
+    if backup_revision == 1:  # a snapshot without writes is raised from 0
+        raised -= 1
+    return state.has_quorum and newest in (backup_revision, raised)
