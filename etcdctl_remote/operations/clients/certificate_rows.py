@@ -53,7 +53,9 @@ def _flaws(
     is_revoked = generation and leaf.serial in generation.revocations.serials
     is_untrusted = generation and not leaf.trusted_by(generation.ca_bundle)
     if is_revoked:
-        yield Flaw(Validity.REFUSED, "it is revoked", "`deploy`")
+        yield Flaw(
+            Validity.REFUSED, "it is revoked", "delete it from `clients`, or let it in again with `deploy`"
+        )
     elif is_untrusted:
         yield Flaw(Validity.REFUSED, "its CA was replaced", RENEW)
     elif stored and leaf.fingerprint != stored.leaf.fingerprint:
