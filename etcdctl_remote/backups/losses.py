@@ -37,13 +37,17 @@ def is_recent(backup: Manifest, now: datetime) -> bool:
     return now - backup.taken_at <= timedelta(days=LOSS_DAYS)
 
 
+def is_loss_of_keys(before: int, after: int) -> bool:
+    return before >= LOSS_MIN_KEYS and 2 * after < before
+
+
 def describe_fewer_keys(before: Manifest, after: Manifest) -> str:
-    """Say that `after` has less than half the keys of `before`. Empty if not, or if `before` has under `LOSS_MIN_KEYS`."""
+    """Say that `after` has less than half the keys of `before`. Empty if that is no loss."""
     if not (before.key_count and after.key_count):
         return ""
     keys_before = before.key_count.keys
     keys_after = after.key_count.keys
-    if keys_before < LOSS_MIN_KEYS or 2 * keys_after >= keys_before:
+    if not is_loss_of_keys(keys_before, keys_after):
         return ""
     return f"{after.name} has {pluralize(keys_after, 'key')}, less than half of the {keys_before} in {before.name}"
 

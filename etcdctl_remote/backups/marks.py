@@ -7,11 +7,12 @@ signature: it can keep a backup, or raise or end a doubt, but never makes a back
 from __future__ import annotations
 
 import tempfile
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from enum import StrEnum
 from pathlib import Path
 
 from .listing import Listing
+from .manifest import Manifest
 from .store import BackupStore
 
 
@@ -48,6 +49,15 @@ def find_marks(listing: Listing) -> Marks:
 def marked(marks: Marks, mark: BackupMark) -> set[str]:
     """Name the backups that have this mark."""
     return {backup for backup, found in marks.items() if mark in found}
+
+
+def since_acceptance(newest_first: Iterable[Manifest], marks: Marks) -> Iterator[Manifest]:
+    """Yield the backups down to the last accepted one."""
+    accepted = marked(marks, BackupMark.ACCEPTED)
+    for backup in newest_first:
+        yield backup
+        if backup.name in accepted:
+            return
 
 
 def store_mark(store: BackupStore, backup: str, mark: BackupMark) -> None:

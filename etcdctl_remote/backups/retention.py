@@ -88,7 +88,7 @@ def decide_retention(
     proven = [backup for backup in by_date if backup.name not in unproven]
     for selection in (by_date, proven):
         passes.append(_around_losses(selection, now))
-        passes.append(_by_decisions(selection, marks or {}, now))
+        passes.append(_by_decisions(selection, marks or {}))
         passes.append({FORMER_VERSION: list(_of_former_versions(selection, now))})
     of_unknown_age = [Decision(backup, ("its age is not known",), backup.ahead(now)) for backup in in_future]
     return (*of_unknown_age, *_decide(by_date, passes))
@@ -122,10 +122,10 @@ def _around_losses(newest_first: list[Manifest], now: datetime) -> _KeptByReason
     return by_reason
 
 
-def _by_decisions(newest_first: list[Manifest], marks: Marks, now: datetime) -> _KeptByReason:
-    """Keep what was given up. Keep the last accepted backup as long as those around a loss, whose doubt it ends."""
+def _by_decisions(newest_first: list[Manifest], marks: Marks) -> _KeptByReason:
+    """Keep what was given up. Keep the last accepted backup while an older one is left, whose keys it lacks on purpose."""
     accepted_names = marked(marks, BackupMark.ACCEPTED)
-    accepted = [backup for backup in newest_first if backup.name in accepted_names and is_recent(backup, now)]
+    accepted = [backup for backup in newest_first[:-1] if backup.name in accepted_names]
     return {GIVEN_UP: find_given_up(newest_first, marks), ACCEPTED: accepted[:1]}
 
 

@@ -6,12 +6,12 @@ earlier one, or has data that was undone. All evidence is in the backup location
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from ...backups.losses import describe_fewer_keys, recent_losses
 from ...backups.manifest import Manifest
-from ...backups.marks import BackupMark, Marks, marked
+from ...backups.marks import BackupMark, Marks, marked, since_acceptance
 from ...errors import Refused, mark_unchanged
 from ...values.codes import Coded
 from ...values.quantities import pluralize
@@ -44,30 +44,30 @@ def refuse_doubtful(newest_first: Sequence[Manifest], marks: Marks, use: BackupU
     undone = marked(marks, BackupMark.UNDONE)
     kept_history = [backup for backup in newest_first if not (backup.is_side or backup.name in undone)]
     if newest.name in undone:
-        raise _undone(newest, [backup for backup in kept_history if backup.counts][:1], use)
+        raise _undone(newest, kept_history, marks, use)
     if newest.name in marked(marks, BackupMark.RESTORE_UNDONE):
-        raise _undone(newest, [], use)
-    losses = recent_losses(list(_since_acceptance(kept_history, marks)), newest.taken_at)
-    if fuller := [loss.before for loss in losses if describe_fewer_keys(loss.before, newest)]:
-        raise _fewer_keys(newest, fuller[:MAX_CHOICES], use)
+        raise _undone(newest, [], marks, use)
+    if fuller := _before_losses(newest, kept_history, marks):
+        raise _fewer_keys(newest, fuller, use)
 
 
-def _since_acceptance(newest_first: Sequence[Manifest], marks: Marks) -> Iterator[Manifest]:
-    accepted = marked(marks, BackupMark.ACCEPTED)
-    for backup in newest_first:
-        yield backup
-        if backup.name in accepted:
-            return
+def _before_losses(backup: Manifest, history: Sequence[Manifest], marks: Marks) -> list[Manifest]:
+    """List the last backups from before recent losses, if `backup` still lacks most of their keys."""
+    losses = recent_losses(list(since_acceptance(history, marks)), backup.taken_at)
+    return [loss.before for loss in losses if describe_fewer_keys(loss.before, backup)][:MAX_CHOICES]
 
 
-def _undone(newest: Manifest, before_restore: Sequence[Manifest], use: BackupUse) -> Refused:
+def _undone(newest: Manifest, kept_history: Sequence[Manifest], marks: Marks, use: BackupUse) -> Refused:
+    before_restore = [backup for backup in kept_history if backup.counts][:1]
+    fuller = [full for last in before_restore for full in _before_losses(last, kept_history, marks)]
     message = f"the newest backup, {newest.name}, has data that an undo has replaced"
     ways = (
         *(f"for the last backup from before, run {use.command(backup.name)}" for backup in before_restore),
+        *(f"for the keys that were lost before that, run {use.command(backup.name)}" for backup in fuller),
         f"for the undone data, run {use.command(newest.name)}",
         "to make the cluster's present data the latest, run `backup`",
     )
-    return _refusal(Coded("backup-undone", message), ways, (*before_restore, newest))
+    return _refusal(Coded("backup-undone", message), ways, (*before_restore, *fuller, newest))
 
 
 def _fewer_keys(newest: Manifest, fuller: Sequence[Manifest], use: BackupUse) -> Refused:

@@ -12,7 +12,7 @@ from ...backups.damaged_files import without_damaged
 from ...backups.listing import Listing, read_listing
 from ...backups.losses import describe_fewer_keys, recent_losses
 from ...backups.manifest import Manifest
-from ...backups.marks import find_marks
+from ...backups.marks import find_marks, since_acceptance
 from ...backups.provenance import read_provenance
 from ...backups.retention import Decision, decide_retention
 from ...backups.store import BackupStore
@@ -75,9 +75,11 @@ class StoreListing:
                 yield decision.manifest
 
     def fewer_keys(self, now: datetime) -> dict[str, str]:
-        """Describe the recent backups that have less than half the keys of the one before, by name."""
+        """Describe the recent backups that have less than half the keys of the one before, unless that was accepted."""
         descriptions = {}
-        for loss in recent_losses(list(self._dated_and_trusted()), now):
+        for loss in recent_losses(
+            list(since_acceptance(self._dated_and_trusted(), find_marks(self.listing))), now
+        ):
             if description := describe_fewer_keys(loss.before, loss.after):
                 descriptions[loss.after.name] = description
         return descriptions

@@ -114,6 +114,7 @@ def backup(
             accept_serving_data(session, newer, manifest.agreement)
     if request.accept and not (manifest.objection or manifest.failed):
         problems = (*problems, *_mark_accepted(stores, saved))
+        session.ui.tell("the cluster's present data is accepted")
     if not has_store(cluster):  # an attached cluster
         _mention_kubernetes(session, state)
     fewer_keys = () if request.accept else _fewer_keys(saved.manifest, earlier_backups)

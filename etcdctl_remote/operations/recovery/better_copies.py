@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+from ...backups.losses import is_loss_of_keys
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
 from ...errors import Refused, mark_unchanged
@@ -83,12 +84,17 @@ def passing_over(better: DataCopy, chosen: DataCopy) -> Plan:
     return Plan("").with_dangers([danger]).with_objection(objection)
 
 
+def _has_lost_most_keys(newer: DataCopy, older: DataCopy) -> bool:
+    return newer.keys is not None and is_loss_of_keys(older.keys or 0, newer.keys)
+
+
 def compare_with(chosen: DataCopy, ranking: CopyRanking) -> Iterator[LossNote]:
     """Name the best newer copy of the same history, one with over twice the keys, and the last one of a later history."""
     usable = [copy for copy in ranking.copies if copy.usable]
     of_same_cluster = [copy for copy in usable if copy.cluster_id == chosen.cluster_id]
     of_same_history = (copy for copy in of_same_cluster if copy.history_label == chosen.history_label)
-    if newer := next((copy for copy in of_same_history if is_provably_newer(copy, chosen)), None):
+    newer_copies = (copy for copy in of_same_history if is_provably_newer(copy, chosen))
+    if newer := next((copy for copy in newer_copies if not _has_lost_most_keys(copy, chosen)), None):
         yield LossNote(
             f"{describe(newer)} is newer than {describe(chosen)}: to use it, run {command_for(newer)}"
         )

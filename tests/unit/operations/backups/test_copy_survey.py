@@ -22,10 +22,11 @@ from etcdctl_remote.backups.open import open_backup_stores
 from etcdctl_remote.backups.retention import GIVEN_UP
 from etcdctl_remote.engine.session.cache import work_folder
 from etcdctl_remote.errors import Refused
+from etcdctl_remote.observed.data.copies import CopyKind, DataCopy, rank
 from etcdctl_remote.operations.backups import without_quorum
 from etcdctl_remote.operations.backups.damaged_members import SalvageRequest
 from etcdctl_remote.operations.backups.list import read_listings
-from etcdctl_remote.operations.recovery.better_copies import better_copies
+from etcdctl_remote.operations.recovery.better_copies import better_copies, compare_with
 from etcdctl_remote.operations.recovery.restore import restore
 from etcdctl_remote.plan.journal_entries import StrayData
 from etcdctl_remote.plan.steps.restore import SwapData
@@ -275,3 +276,10 @@ def test_a_backup_without_a_quorum_salvages_the_best_member_or_reads_only_the_na
             session, session.observe(), folder / "b", request, with_log=True
         )
     assert (backup.node, operator.world.sent.count("files")) == (source, downloads)
+
+
+@pytest.mark.parametrize(("keys", "is_advised"), [(1, False), (60, True)])
+def test_a_newer_backup_is_not_advised_if_it_has_lost_most_keys(keys, is_advised):
+    chosen = DataCopy("a", CopyKind.BACKUP, "drilled", 1, revision=2, proven_revision=2, keys=100)
+    newer = replace(chosen, name="b", revision=3, proven_revision=3, keys=keys)
+    assert bool(list(compare_with(chosen, rank([chosen, newer])))) is is_advised

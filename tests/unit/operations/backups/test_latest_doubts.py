@@ -43,7 +43,7 @@ def folder(tmp_path):
 
 def take(folder, keys, hour, **fields):
     """Store a backup that was taken at this hour of a day in the past, and return its name."""
-    backup = backup_with_keys(keys, revision=1000 + hour, hours_ago=24 - hour, **fields)
+    backup = backup_with_keys(keys, revision=10_000 + hour, hours_ago=24 - hour, **fields)
     store(folder, backup)
     return backup.name
 
@@ -102,8 +102,29 @@ def test_an_accepted_backup_ends_the_doubt_for_good_but_not_that_of_a_later_loss
     store_mark(folder, take(folder, keys=30, hour=2), BackupMark.ACCEPTED)
     before_second_loss = cron(folder, keys=30, hours=range(3, 9))
     assert latest(folder) == before_second_loss
+    listed = BackupsView(read_listings(retention_spec(KEEP_ONE), [folder], NOW)).text(plain)
+    assert "less than half" not in listed
     newest = take(folder, keys=1, hour=9)
     assert refusal(folder)[1][:2] == [f"restore --from {before_second_loss}", f"restore --from {newest}"]
+
+
+def test_an_accepted_backup_stays_as_long_as_a_fuller_one(folder):
+    monthly = replace(KEEP_ONE, monthly=12)
+    take(folder, keys=200, hour=-24 * 70)
+    accepted = take(folder, keys=30, hour=-24 * 39)
+    store_mark(folder, accepted, BackupMark.ACCEPTED)
+    take(folder, keys=30, hour=-24 * 39 + 1)
+    take(folder, keys=30, hour=0)
+    (place,) = read_listings(retention_spec(monthly), [folder], NOW).places
+    assert accepted not in [backup.name for backup in place.to_delete]
+
+
+def test_after_an_undo_the_refusal_also_names_the_backup_from_before_a_loss(folder):
+    full = take(folder, keys=100, hour=0)
+    after_loss = take(folder, keys=1, hour=1)
+    undone = take(folder, keys=100, hour=2, cluster_id=RESTORED)
+    undo(full, folder.path)
+    assert refusal(folder)[1][:3] == [f"restore --from {name}" for name in (after_loss, full, undone)]
 
 
 def test_a_task_that_only_reads_gets_the_newest_backup(folder):
