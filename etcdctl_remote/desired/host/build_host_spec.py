@@ -17,7 +17,7 @@ from ...values.secret import Secret
 from ..etcd import logs, settings
 from ..inventory.model import ClusterSpec, NodeSpec, Version
 from ..layout import Layout
-from . import listeners, render, service
+from . import listeners, render, service, unit_template
 from .spec import DirSpec, FileSpec, HostSpec, LinkSpec, Platform
 
 CONFIG_MODE = 0o750
@@ -51,9 +51,11 @@ def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, plat
     """Say what `node` should look like; the same input gives the same bytes."""
     all_flags = flags(cluster, node, membership)
     pki = membership.pki
-    start_digest = digest(cluster, all_flags, pki, platform.dropins_hash, platform.build)
+    start_digest = digest(cluster, all_flags, pki, platform)
     unit = render.unit(cluster, all_flags, start_digest, platform)
     paths = cluster.paths
+    if unit_template.is_edited():
+        unit_template.refuse_unguarded(unit, paths, platform)
     group = cluster.user
     pki_generation = generation(pki)
     etcdctl_wrapper = render.etcdctl_sh(cluster, login=Layout.LOGIN in pki)
@@ -81,7 +83,9 @@ def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, plat
         links=links,
         digest=start_digest,
         flags=lasting_flags,
-        has_default_unit=not platform.dropins_hash and not is_customised(cluster, node),
+        has_default_unit=not (
+            platform.dropins_hash or unit_template.is_edited() or is_customised(cluster, node)
+        ),
     )
 
 
@@ -136,10 +140,8 @@ def _tls_flags(node: NodeSpec, *, prefix: str, stem: str, ca: str) -> dict[str, 
     }
 
 
-def digest(
-    cluster: ClusterSpec, all_flags: Mapping[str, str], pki: Pki, dropins: str, build: str = ""
-) -> str:
-    """Compute the digest. `dropins` is a hash of the unit's drop-ins, and `build` the version of a distribution's package.
+def digest(cluster: ClusterSpec, all_flags: Mapping[str, str], pki: Pki, platform: Platform) -> str:
+    """Compute the digest.
 
     CA bundles and the key that signs auth tokens are included, because etcd reads them once. Node certificates are not:
     etcd reads them at every handshake. Flags that only a bootstrap reads are left out too.
@@ -151,10 +153,14 @@ def digest(
         "paths": [cluster.paths.bin, cluster.paths.config, cluster.paths.data, cluster.paths.wal],
         "user": cluster.user,
         "ca": {name: _sha256(_bytes(pki[name])) for name in _READ_AT_START if name in pki},
-        "dropins": dropins,
+        "dropins": platform.dropins_hash,
     }
-    if build:  # added only if set, because a new key in the digest restarts every cluster
-        read_at_start["build"] = build
+    # These are added only if set, because a new key in the digest restarts every cluster.
+    if platform.build:
+        read_at_start["build"] = platform.build
+    if unit_template.is_edited():
+        of_any_member = {**all_flags, **dict.fromkeys(BOOTSTRAP_ONLY, "")}
+        read_at_start["unit"] = unit_template.essence(render.unit(cluster, of_any_member, "", platform))
     whole = _sha256(json.dumps(read_at_start, sort_keys=True).encode())
     suffix = revocation_suffix(pki)
     return whole[len(suffix) :] + suffix  # always as long as a SHA-256

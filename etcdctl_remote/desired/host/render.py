@@ -6,11 +6,13 @@ must stay one argument. Control characters are refused, so a value cannot add a 
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Mapping
+from collections.abc import Hashable, Iterator, Mapping
+from contextlib import contextmanager
 from functools import cache, lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from ...errors import UsageError
 from ...values.untrusted import CONTROL
 from ..etcd import logs
 from ..inventory.model import ClusterSpec, NodeSpec, Version
@@ -21,6 +23,7 @@ from .spec import Platform
 if TYPE_CHECKING:
     import jinja2
 
+UNIT = "etcd.service.j2"
 LAST_SYSTEMD_WITH_ASSERTS = 252
 """The last systemd version seen to check `Assert…` when it restarts a service automatically; 257 does not."""
 FOUNDING_ARGUMENTS = "--initial-cluster-state=existing $ETCDCTL_REMOTE_FIRST_START"
@@ -36,6 +39,11 @@ def templates() -> Path:
     package = Path(__file__).resolve().parents[2]
     inside = package / "templates"
     return inside if inside.is_dir() else package.parent / "templates"
+
+
+def unit_source() -> str:
+    with _explain_mistakes(UNIT):
+        return (templates() / UNIT).read_text("utf-8-sig")
 
 
 def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: Platform) -> str:
@@ -54,7 +62,7 @@ def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: 
         key: _after_last_reset(lines) if key in our_hooks else lines for key, lines in service_options.items()
     }
     return _render(
-        "etcd.service.j2",
+        UNIT,
         name=flags["name"],
         cluster=cluster.name,
         mounts=_distinct(
@@ -172,7 +180,7 @@ def _jinja_environment() -> jinja2.Environment:
     import jinja2  # noqa: PLC0415 (slow to load, and tasks that only read render nothing)
 
     return jinja2.Environment(
-        loader=jinja2.FileSystemLoader(templates()),
+        loader=jinja2.FileSystemLoader(templates(), encoding="utf-8-sig"),
         undefined=jinja2.StrictUndefined,
         autoescape=False,  # no HTML here; `escape_argument` escapes the arguments
         trim_blocks=True,
@@ -185,4 +193,18 @@ def _jinja_environment() -> jinja2.Environment:
 def _render(template: str, /, **values: Hashable) -> str:
     """Fill in a template. The result is cached, because a run plans the same hosts again and again."""
     _refuse_control(tuple(values.values()))
-    return _jinja_environment().get_template(template).render(values)
+    with _explain_mistakes(template):
+        return _jinja_environment().get_template(template).render(values)
+
+
+@contextmanager
+def _explain_mistakes(template: str) -> Iterator[None]:
+    import jinja2  # noqa: PLC0415
+
+    hint = "correct the file, or take back your edit"
+    try:
+        yield
+    except jinja2.TemplateSyntaxError as error:
+        raise UsageError(f"{error.filename}:{error.lineno}: {error.message}", hint) from error
+    except (jinja2.TemplateError, OSError, UnicodeError) as error:
+        raise UsageError(f"{templates() / template} cannot be used: {error}", hint) from error
