@@ -12,6 +12,7 @@ from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.member import etcdctl
 from etcdctl_remote.operations.auth import admin
 from etcdctl_remote.plan.requests.by_api import ALARM, ByApi
+from etcdctl_remote.plan.requests.interface import STILL_LEADER
 from etcdctl_remote.plan.steps import snapshot
 from tests.contract.tls_member import running_member
 
@@ -67,6 +68,11 @@ def test_requests_through_the_api(programs, tmp_path, version):
         member.defragment()
         after = snapshot.fetch(host, member.connect, tmp_path / "after", lambda size: None, size=0)
         assert after.size < before.size
+
+        # A transfer that etcd rejects is told from other failures, as by etcdctl's script.
+        with pytest.raises(CommandFailed) as rejected:
+            member.move_leader(member_id=1)
+        assert rejected.value.exit_status == STILL_LEADER
 
         # `disarm` clears the alarms, but fails if the one named by `never` is active.
         # In etcd's API, action 1 is ACTIVATE and alarm 1 is NOSPACE.

@@ -32,6 +32,7 @@ from .interface import (
     LINK_SECONDS,
     MAX_WAIT,
     READ_WAIT,
+    STILL_LEADER,
     UNHEALTHY,
 )
 
@@ -119,12 +120,21 @@ class ByApi:
             etcd.ask(ALARM, {})
 
     def move_leader(self, member_id: int) -> None:
-        with self._connect_to_change() as etcd:
-            status = etcdctl.status(etcd.ask(STATUS, {}))
-            if not status.leader:
-                raise CommandFailed(self.host.name, self.about, LEADERLESS, "the member has no leader")
-            if status.leads:
+        if not self._leads():
+            return
+        try:
+            with self._connect_to_change() as etcd:
                 etcd.ask("/v3/maintenance/transfer-leadership", {"targetID": member_id})
+        except CommandFailed as error:
+            if self._leads():
+                raise CommandFailed(self.host.name, self.about, STILL_LEADER, error.stderr) from error
+
+    def _leads(self) -> bool:
+        with self._connect_to_read() as etcd:
+            status = etcdctl.status(etcd.ask(STATUS, {}))
+        if not status.leader:
+            raise CommandFailed(self.host.name, self.about, LEADERLESS, "the member has no leader")
+        return status.leads
 
     def remove_member(self, member_id: int) -> None:
         with self._connect_to_change() as etcd:
