@@ -249,7 +249,7 @@ class Store:
         return backup_key.read(self.root)
 
     def _explain_write_errors(self) -> AbstractContextManager[None]:
-        hint = "the previous certificates are still in use; fix the disk problem, then run the task again"
+        hint = "fix the disk problem, then run the task again: it does what is left"
         return disk.explain_write_errors("the certificates", self.root, hint)
 
     def _save(self, generation: Generation) -> None:
