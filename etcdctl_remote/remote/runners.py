@@ -92,7 +92,8 @@ class Unit(Stoppable):
         return self.edited
 
     def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
-        return host.lines(units.journal(lines, self.name, follow=follow, since=since))
+        entries = host.lines(units.journal(lines, self.name, follow=follow, since=since))
+        return reversed(list(entries)) if since and not follow else entries
 
     def advise_start(self, node: str) -> str:
         return f"run `sudo systemctl start --no-block {self.name}` on {node}"

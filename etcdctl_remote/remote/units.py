@@ -80,17 +80,36 @@ def forget_unit(path: str) -> Command:
     return Command(scripts.load("systemd/forget"), (UNIT, path), about=f"disable and remove {path}")
 
 
+def main_pid() -> Command:
+    return Command(scripts.load("systemd/main_pid"), (UNIT,), about="ask whether etcd runs", writes=False)
+
+
 def journal(lines: int, unit: str = UNIT, *, follow: bool = False, since: int = 0) -> Command:
     """Read the end of a unit's journal as JSON, one entry a line. It includes systemd's own messages about the unit.
 
     `since` is in seconds before now, by the host's clock. Following has no end, so its timeout is a week.
+
+    Without `follow`, `since` gives the newest entry first. Before systemd 254, journalctl would else count from the oldest.
     """
     fields = "--output-fields=MESSAGE,PRIORITY,_PID,_SYSTEMD_INVOCATION_ID,INVOCATION_ID"
-    options: tuple[str, ...] = ("-q", "--no-pager", "-u", unit, "-n", str(lines), "-o", "json", fields)
+    options: tuple[str, ...] = (
+        "-q",
+        "--no-pager",
+        "--all",
+        "-u",
+        unit,
+        "-n",
+        str(lines),
+        "-o",
+        "json",
+        fields,
+    )
     if since:
         options += (f"--since=-{since}s",)
     if follow:
         options += ("--follow",)
+    elif since:
+        options += ("--reverse",)
     timeout = 7 * 86400.0 if follow else 60.0
     return Command(
         scripts.load("systemd/journal"),

@@ -12,6 +12,7 @@ from ...desired.layout import Layout
 from ...engine.session.session import Session
 from ...errors import Refused, UsageError, none_reached, set_host
 from ...observed.member.etcdctl import argv
+from ...remote import units
 from ...remote.host import Command
 
 GATED = {
@@ -40,12 +41,12 @@ def run_etcdctl(
     err: Callable[[bytes], None],
     stdin: BinaryIO | None = None,
 ) -> int:
-    """Run `etcdctl WORDS` on `node`, or on the first node that can be reached. Return its exit code.
+    """Run `etcdctl WORDS` on `node`, or on the first node whose member runs. Return its exit code.
 
     Output is passed on as it arrives, without a time limit, because `watch` never ends. No shell
     parses the words.
     """
-    host = session.fleet.hosts[choose(session, node)]
+    host = session.fleet.hosts[choose(session, node) if node else _choose_running(session)]
     program, *our_flags = argv(session.cluster, session.cluster.node(host.name))
     options = itertools.takewhile(lambda word: word != "--", words)  # after `--`, no word is a flag
     typed_flags = {word.split("=", 1)[0] for word in options if word.startswith("--")}
@@ -61,6 +62,17 @@ def run_etcdctl(
     args = (whose, _describe_stopped(session, host.name), program, *default_flags, *words)
     command = Command(scripts.load("etcdctl/run"), args, about="etcdctl", secret=secret)
     return host.stream(command, stdin, out, err)
+
+
+def _choose_running(session: Session) -> str:
+    """Return the first node whose member runs, or else the first that can be reached."""
+    first = choose(session, "")
+    hosts = session.fleet.hosts
+    if len(hosts) == 1:
+        return first
+    reachable = (node.name for node in session.cluster.nodes if node.name in hosts)
+    running = (name for name in reachable if hosts[name].run(units.main_pid()).text.strip() != "0")
+    return next(running, first)
 
 
 def _describe_stopped(session: Session, node: str) -> str:

@@ -20,7 +20,7 @@ def test_journal_only_reads() -> None:
     followed = units.journal(lines=50, follow=True)
     fields = "MESSAGE,PRIORITY,_PID,_SYSTEMD_INVOCATION_ID,INVOCATION_ID"
     assert read.args == (
-        "-q", "--no-pager", "-u", "etcd.service", "-n", "50", "-o", "json", f"--output-fields={fields}",
+        "-q", "--no-pager", "--all", "-u", "etcd.service", "-n", "50", "-o", "json", f"--output-fields={fields}",
     )  # fmt: skip
     assert followed.args == (*read.args, "--follow")
     assert not read.writes

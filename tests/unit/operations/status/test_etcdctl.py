@@ -210,9 +210,23 @@ def test_a_stopped_member_is_named_before_etcdctl_waits_for_it(
     systemctl.chmod(0o755)
     host = LocalHost("n1", path=f"{tmp_path}:/usr/bin:/bin")
     other_hosts = [CannedHost(name) for name in others]
-    result = etcdctl(fake_session(host, *other_hosts, spec=cluster_spec(paths=echo_layout)), arguments)
+    result = etcdctl(fake_session(host, *other_hosts, spec=cluster_spec(paths=echo_layout)), arguments, "n1")
     assert (result.exit, result.stderr) == (7, warning + b"to-stderr\n")
     assert not any(other.asked for other in other_hosts)
+
+
+@runs("systemd/main_pid")
+def test_a_stopped_member_is_passed_over_if_another_runs(echo_layout, tmp_path):
+    hosts = []
+    for name, pid in (("n1", 0), ("n2", 7)):
+        systemctl = tmp_path / name / "systemctl"
+        systemctl.parent.mkdir()
+        systemctl.write_text(f"#!/bin/sh\ncase $3 in MainPID) echo {pid} ;; LoadState) echo loaded ;; esac\n")
+        systemctl.chmod(0o755)
+        hosts.append(LocalHost(name, path=f"{systemctl.parent}:/usr/bin:/bin"))
+    result = etcdctl(fake_session(*hosts, spec=cluster_spec(paths=echo_layout)), "user list")
+    assert result.stderr == b"to-stderr\n"
+    assert b"--endpoints=https://10.0.0.2" in result.stdout
 
 
 def test_missing_etcdctl_exits_127_with_advice_to_deploy(tmp_path: Path) -> None:
