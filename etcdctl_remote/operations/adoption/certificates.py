@@ -113,8 +113,9 @@ def _build_from_installations(
 
 def _read_credentials(host: Host, etcd: RunningEtcd) -> dict[Slot, Credential]:
     files = etcd.certificates.leaves
+    paths = [file.key_path for file in files.values()]
     with refuse_unadoptable():
-        keys = read_files(host, etcd.pid, [file.key_path for file in files.values()], secret=bool(files))
+        keys = read_files(host, etcd.pid, "whole", paths, secret=bool(files))
     try:
         pems = [key_pem(load_key(Secret(key))) for key in keys]
     except (ValueError, TypeError):  # the error's text could contain a key

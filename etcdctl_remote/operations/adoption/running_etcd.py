@@ -10,6 +10,8 @@ import posixpath
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import Literal
 
 from ... import scripts
 from ...desired.host.build_host_spec import programs
@@ -148,7 +150,7 @@ def read_running_etcd(host: Host, root: Login | None = None) -> RunningEtcd:
         )
         running = read_process(etcd, host.run(describe).text)
         if path := running.config_file:
-            (text,) = read_files(host, running.pid, [path])
+            (text,) = read_files(host, running.pid, "whole", [path])
             running = replace(running, flags=config.from_file(text.decode("utf-8", "replace")))
     except ValueError as error:
         raise Refused(Coded("not-adoptable", f"{host.name}: {error}")) from None
@@ -177,17 +179,24 @@ def _with_access(host: Host, running: RunningEtcd) -> RunningEtcd:
             f"there is no etcdctl {running.version.minor_version} beside etcd or in /usr/local/bin: copy one there"
         )
     try:
-        files = read_certificate_files(running.flags, lambda paths: read_files(host, running.pid, paths))
+        files = read_certificate_files(running.flags, partial(read_files, host, running.pid, "certificates"))
     except ValueError as error:
         return replace(running, why_unasked=(*reasons, str(error)))
     return replace(running, certificates=files, why_unasked=tuple(reasons))
 
 
-def read_files(host: Host, pid: int, paths: Sequence[str], *, secret: bool = False) -> list[bytes]:
+def read_files(
+    host: Host,
+    pid: int,
+    part: Literal["whole", "certificates"],
+    paths: Sequence[str],
+    *,
+    secret: bool = False,
+) -> list[bytes]:
     """Read files as the user of a process; ValueError if it cannot read one."""
     about = "read the files of the running etcd"
     command = Command(
-        scripts.load("adoption/read"), (str(pid), *paths), about, writes=False, prints_secret=secret
+        scripts.load("adoption/read"), (str(pid), part, *paths), about, writes=False, prints_secret=secret
     )
     contents = [untrusted.from_base64(line) or b"" for line in host.run(command).text.split("\n")]
     contents += [b""] * len(paths)  # in case the answer has too few lines

@@ -1,13 +1,24 @@
 #!/bin/sh
 # Print files of at most 1 MiB, one line of base64 each, as etcd's user reads them. An unreadable one gives an empty line.
-# Arguments: $1 etcd's process id; then the files.
+# Arguments: $1 etcd's process id; $2 `whole`, or `certificates` for only those in each file; then the files.
 # Writes: nothing.
+#
+# A certificate's file may hold its key as well.
 
 . lib/as_process.sh
 
+# $1 a file. `$=` adds its number of lines, so that a file without certificates does not look unreadable.
+content() {
+  case $part in
+    certificates) as_process "$pid" timeout 5 sed -n '/-----BEGIN CERTIFICATE-----/,/-----END CERTIFICATE-----/p; $=' -- "$1" ;;
+    whole) as_process "$pid" timeout 5 cat -- "$1" ;;
+  esac
+}
+
 pid=$1
-shift
+part=$2
+shift 2
 for file; do
-  [ ! -f "$file" ] || as_process "$pid" timeout 5 head -c 1048576 -- "$file" 2>/dev/null | base64 -w0
+  [ ! -f "$file" ] || content "$file" 2>/dev/null | head -c 1048576 | base64 -w0
   echo
 done

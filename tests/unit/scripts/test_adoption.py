@@ -13,6 +13,7 @@ from __future__ import annotations
 import os
 import socket
 import subprocess
+from base64 import b64decode
 from contextlib import suppress
 from pathlib import Path
 
@@ -148,7 +149,8 @@ def test_files_are_read_and_etcdctl_runs_as_the_user_of_the_process(host, tmp_pa
     db.parent.mkdir(parents=True)
     db.write_text("db")
     # `ZGI=` is `db` in base64. A missing file and a directory each give an empty line.
-    assert host.run("adoption/read", os.getpid(), db, tmp_path / "absent", tmp_path) == (0, "ZGI=\n\n\n", "")
+    outcome = host.run("adoption/read", os.getpid(), "whole", db, tmp_path / "absent", tmp_path)
+    assert outcome == (0, "ZGI=\n\n\n", "")
 
     etcdctl = host.add("etcdctl", "echo @@members; echo answer; exit 3")
     # This process plays etcd, and holds the database and the log open.
@@ -164,6 +166,20 @@ def test_files_are_read_and_etcdctl_runs_as_the_user_of_the_process(host, tmp_pa
     # `adoption/read` has called setpriv once, and `adoption/ask` once for each of its four questions.
     users = [call.split()[1] for call in host.calls if call.startswith("setpriv")]
     assert users == [f"--reuid={os.getuid()}"] * 5
+
+
+@runs("adoption/read")
+@pytest.mark.usefixtures("same_user")
+def test_a_key_in_the_file_of_a_certificate_is_not_printed(host, tmp_path):
+    certificate, key = (
+        f"-----BEGIN {kind}-----\nZGI=\n-----END {kind}-----\n" for kind in ("CERTIFICATE", "PRIVATE KEY")
+    )
+    (tmp_path / "both.pem").write_text(key + certificate + key)
+    (tmp_path / "key.pem").write_text(key)
+    _, output, _ = host.run(
+        "adoption/read", os.getpid(), "certificates", tmp_path / "both.pem", tmp_path / "key.pem"
+    )
+    assert [b64decode(line).decode() for line in output.splitlines()] == [f"{certificate}9\n", "3\n"]
 
 
 @runs("adoption/copy_release")
