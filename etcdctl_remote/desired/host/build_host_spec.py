@@ -27,6 +27,7 @@ BOOTSTRAP_ONLY = frozenset({"initial-cluster", "initial-cluster-state", "initial
 REVOCATION_LISTS = {"client-crl-file": "ca.crl", "peer-crl-file": "peer-ca.crl"}
 """etcd's flags for revocation lists, each with the name of its file in the directory of certificates."""
 
+_NAME_LENGTH = 16  # of the result of `generation`
 _READ_AT_START = ("ca.crt", "peer-ca.crt", Layout.TOKEN_KEY)  # the files that go into the digest
 
 Pki = Mapping[str, bytes | Secret]
@@ -163,7 +164,12 @@ def digest(cluster: ClusterSpec, all_flags: Mapping[str, str], pki: Pki, platfor
         read_at_start["unit"] = unit_template.essence(render.unit(cluster, of_any_member, "", platform))
     whole = _sha256(json.dumps(read_at_start, sort_keys=True).encode())
     suffix = revocation_suffix(pki)
-    return whole[len(suffix) :] + suffix  # always as long as a SHA-256
+    return whole[: len(whole) - len(suffix)] + suffix  # always as long as a SHA-256
+
+
+def same_but_for_lists(started_with: str | None, desired: str) -> bool:
+    """Whether two digests differ at most in their `revocation_suffix`. Releases up to 0.7.0 wrote none."""
+    return (started_with or "")[:-_NAME_LENGTH] == desired[:-_NAME_LENGTH]
 
 
 def revocation_suffix(pki: Pki) -> str:
@@ -180,7 +186,7 @@ def generation(pki: Pki) -> str:
     total = hashlib.sha256()
     for name in sorted(pki):
         total.update(f"{name}\0{_sha256(_bytes(pki[name]))}\n".encode())
-    return total.hexdigest()[:16]
+    return total.hexdigest()[:_NAME_LENGTH]
 
 
 def programs(version: Version) -> tuple[str, ...]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 
-from ...desired.host.build_host_spec import REVOCATION_LISTS, revocation_suffix
+from ...desired.host.build_host_spec import REVOCATION_LISTS, revocation_suffix, same_but_for_lists
 from ...desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
@@ -156,6 +156,12 @@ def has_other_bundle(desired: DesiredState, node: str, host: HostState) -> bool:
     return False
 
 
+def runs_as_desired(desired: DesiredState, node: str, host: HostState) -> bool:
+    """Whether a member has the desired digest, apart from its revocation lists: it reads those at each connection."""
+    spec = desired.spec(desired.cluster.node(node), host, formed=True)
+    return same_but_for_lists(host.unit.digest, spec.digest)
+
+
 def running_with_other_cas(desired: DesiredState, state: ClusterState) -> tuple[str, ...]:
     """Name the members that would have to restart to load the desired CA bundles.
 
@@ -165,7 +171,7 @@ def running_with_other_cas(desired: DesiredState, state: ClusterState) -> tuple[
         name
         for name, host in state.hosts.items()
         if host.unit.running
-        and host.unit.digest != desired.spec(desired.cluster.node(name), host, formed=True).digest
+        and not runs_as_desired(desired, name, host)
         and (desired.generation.rotation is not None or has_other_bundle(desired, name, host))
     )
 

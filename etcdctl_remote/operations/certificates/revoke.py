@@ -19,7 +19,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...engine.confirmation import check_dry_run, confirm_and_execute, refuse_unfinishable
 from ...engine.rollout import apply, planner, switch_certificates
 from ...engine.rollout.checks.quorum_refusals import lost_quorum
-from ...engine.rollout.desired_state import DesiredState, as_paths, runs_outdated
+from ...engine.rollout.desired_state import DesiredState, as_paths
 from ...engine.rollout.plan_notes import ENCRYPTED_KEY_NOTE, with_signing_notes
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
@@ -183,10 +183,10 @@ def _switch_lists(
     """Give the new lists to the members that already read one. Return these stages, and the state after them."""
     stages = []
     hosts = dict(state.hosts)
+    present = replace(desired, generation=before)
     for name, host in state.serving.items():
         node = desired.cluster.node(name)
-        present = replace(desired, generation=before).spec(node, host, formed=True)
-        if not before.revocations.files or runs_outdated(present, host.unit):
+        if not (before.revocations.files and switch_certificates.runs_as_desired(present, name, host)):
             continue  # it gets its files with its restart
         certificates, _ = switch_certificates.split_off_pki(desired, desired.spec(node, host, formed=True))
         if steps := switch_certificates.write_steps(desired, certificates, host):

@@ -11,6 +11,7 @@ import pyrage
 import pytest
 from cryptography import x509
 
+from etcdctl_remote.desired.host import build_host_spec
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.engine import confirmation
 from etcdctl_remote.errors import Refused
@@ -68,6 +69,40 @@ def test_a_revocation_that_cannot_restart_installs_its_list_and_fails(terminal, 
 
     terminal.must("deploy")
     assert "revocation-unfinished" not in advice(terminal)
+
+
+def start_with_digest_of_0_7(terminal, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(build_host_spec, "revocation_suffix", lambda pki: "")
+        terminal.must("deploy")
+
+
+def fail_a_revocation(terminal, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(confirmation, "refuse_unreachable_peers", refuse_restarts)
+        assert revoke_new_certificate(terminal, "second").code == exit_codes.FAILED
+
+
+@pytest.mark.parametrize("past", [start_with_digest_of_0_7, fail_a_revocation])
+def test_members_that_owe_a_restart_for_a_list_still_get_the_next_one(terminal, monkeypatch, past):
+    assert revoke_new_certificate(terminal, "first").code == 0
+    past(terminal, monkeypatch)
+    machines = terminal.world.members()
+    former_lists = {machine.paths[CURRENT].target for machine in machines}
+
+    monkeypatch.setattr(confirmation, "refuse_unreachable_peers", refuse_restarts)
+    failed = revoke_new_certificate(terminal, "leaked")
+    assert failed.code == exit_codes.FAILED, failed
+    assert former_lists.isdisjoint(machine.paths[CURRENT].target for machine in machines)
+
+
+def test_cron_renews_in_a_paused_ca_replacement_of_0_7_with_a_list(terminal, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(build_host_spec, "revocation_suffix", lambda pki: "")
+        terminal.must("certs.revoke --name billing")
+        terminal.must("rotate-certs --ca --pause-before-drop")
+    cron = terminal.run_as_script("rotate-certs --if-needed -y")
+    assert cron.code == 0, cron
 
 
 def certificate_of_billing(terminal):
