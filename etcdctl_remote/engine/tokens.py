@@ -53,13 +53,29 @@ def rebuild_notes(session: Session, *, in_backup: bool | None = None) -> Iterato
         yield "etcd auth is enabled in the backup: users and passwords go back to the time of the backup"
 
 
-def auth_ends(session: Session, *, in_backup: bool | None) -> Iterator[Danger]:
-    """Yield a danger if new data turns auth off, and the inventory neither asks for that nor turns it on again."""
-    if session.cluster.auth is None and in_backup is False and auth_seen_enabled(session):
-        opened = "etcd's auth is on now, but off in the backup, so every client will have access to all keys"
-        if allows(session.cluster, "deploy"):
-            opened += ". To keep it on, set `auth: true` in the inventory first"
-        yield Danger(Circumstance.LETS_IN, opened)
+def auth_ends(session: Session, *, in_backup: bool | None, is_blind: bool) -> Iterator[Danger]:
+    """Yield a danger if new data turns auth off, and the inventory neither asks for that nor turns it on again.
+
+    `is_blind`: no member can tell whether auth is on now.
+    """
+    if session.cluster.auth is not None or in_backup is not False:
+        return
+    if auth_seen_enabled(session):
+        opened = "etcd's auth is on now, but off in the backup"
+    elif is_blind and _had_auth(session):
+        opened = "etcd's auth was on once, and no member can say if it still is. It is off in the backup"
+    else:
+        return
+    opened += ", so every client will have access to all keys"
+    if allows(session.cluster, "deploy"):
+        opened += ". To keep it on, set `auth: true` in the inventory first"
+    yield Danger(Circumstance.LETS_IN, opened)
+
+
+def _had_auth(session: Session) -> bool:
+    """Whether the certificate store has secrets for auth. They stay when auth is turned off."""
+    store = session.certs.readable()
+    return bool(store and store.auth_secrets)
 
 
 def stale_tokens(session: Session, state: ClusterState, *, in_backup: bool | None) -> Plan:

@@ -290,7 +290,9 @@ def with_warnings(job: Rebuild, plan: Plan) -> Plan:
         plan = plan.with_notes(job.pause.notes())
         auth = None if job.pause.old.revision is None else job.pause.old.cluster.auth  # None: unreadable data
     plan = plan.then(job.installation.rebuild_warnings(job.state, auth=auth))
-    plan = plan.with_dangers(tokens.auth_ends(job.installation.session, in_backup=auth))
+    # The data that `recover` takes is the cluster's last state, so it tells itself whether auth was on.
+    is_blind = job.task == "restore" and not any(host.endpoint for host in job.state.hosts.values())
+    plan = plan.with_dangers(tokens.auth_ends(job.installation.session, in_backup=auth, is_blind=is_blind))
     return plan.as_outline().with_dangers(v2_dangers(job.cluster, job.state.hosts.values(), plan))
 
 

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import shutil
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+
+import pytest
 
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.patroni import old_keys
@@ -45,6 +47,25 @@ def test_clients_that_would_hang_with_simple_tokens_are_a_danger(tmp_path, monke
     terminal.must("deploy")
     monkeypatch.setattr(old_keys, "read_from_file", lambda *_: old_keys.OldKeys())  # it may have auth on
     assert_needs_allow(terminal, "etcd's auth uses simple tokens")
+
+
+@pytest.mark.parametrize("with_auth", [True, False])
+@pytest.mark.parametrize("is_blank", [True, False])
+def test_the_store_tells_that_auth_would_end_if_no_member_can(tmp_path, monkeypatch, with_auth, is_blank):
+    terminal = site_with_backup(tmp_path, monkeypatch, with_auth=with_auth)
+    terminal.edit(f"auth: {str(with_auth).lower()}\n", "")
+    read = old_keys.read_from_file
+
+    def read_without_auth(*arguments):
+        old = read(*arguments)
+        return replace(old, revision=1, cluster=replace(old.cluster, auth=False))
+
+    monkeypatch.setattr(old_keys, "read_from_file", read_without_auth)
+    for name, machine in terminal.world.machines.items():
+        terminal.world.stop(name)
+        if is_blank:
+            terminal.world.machines[name] = Machine(name, machine.peer)
+    assert ("lets-in" in terminal.must(f"{RESTORE} -n -o json").json()["allow"]) is with_auth
 
 
 def test_a_new_ca_for_the_clusters_own_backup_is_a_danger(tmp_path, monkeypatch):
