@@ -179,6 +179,25 @@ def why_not_shown(state: ClusterState, node: str, client: str, peer: str) -> str
     return _why_unlinked(state, node)
 
 
+def takes_connections(node: str) -> Gate:
+    """A new connection to the client port of `node` works, and its peer port rejects none. That port may be closed."""
+
+    def gate(state: ClusterState) -> str | None:
+        host = state.hosts.get(node)
+        if host is None or host.wire is None:
+            return f"{node}: {state.unreachable.get(node) or 'its ports were not checked'}"
+        ports = {
+            "client": host.wire.client,
+            **({"peer": host.wire.peer} if host.wire.peer.certificate else {}),
+        }
+        for port, served in ports.items():
+            if not (served.plain or served.accepted):
+                return f"{node}: its {port} port takes no new connection: {served.error}"
+        return None
+
+    return gate
+
+
 def all_gates(*gates: Gate) -> Gate:
     """All of these gates are open. The first closed gate gives the reason."""
 

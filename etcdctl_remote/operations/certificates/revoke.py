@@ -32,6 +32,7 @@ from ...pki.generation import Generation
 from ...pki.keyring import Sealed
 from ...pki.revoking import with_revocations
 from ...pki.store import Store
+from ...plan import conditions
 from ...plan.step import Plan, Stage, StageKind
 from ...values.dangers import Circumstance, Danger
 from ..clients import endpoint_change
@@ -127,7 +128,15 @@ def _obstacle_to_restarts(session: Session, planned: Plan, state: ClusterState) 
 
 
 def _without_restarts(planned: Plan) -> Plan:
-    switches = tuple(stage for stage in planned.stages if stage.kind is StageKind.SWITCH_CERTIFICATES)
+    """Keep the switches. None waits for links to peers, because a missing link may be what prevents the restarts."""
+
+    def without_links(stage: Stage) -> Stage:
+        reachable = map(conditions.takes_connections, stage.hosts)
+        return replace(stage, until=conditions.all_gates(*reachable, conditions.all_serve(stage.hosts)))
+
+    switches = tuple(
+        without_links(stage) for stage in planned.stages if stage.kind is StageKind.SWITCH_CERTIFICATES
+    )
     return replace(planned, stages=switches, notes=(*planned.dangers, NO_RESTARTS))
 
 

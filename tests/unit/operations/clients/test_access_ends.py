@@ -5,7 +5,7 @@ The site has the clients `pg` on db1 and `billing` on app1.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import pyrage
 import pytest
@@ -15,6 +15,7 @@ from etcdctl_remote.desired.host import build_host_spec
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.engine import confirmation
 from etcdctl_remote.errors import Refused
+from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.operations.certificates import revoke
 from etcdctl_remote.pki.store import KEPT, Store
 from etcdctl_remote.plan.steps.node import RestartEtcd
@@ -94,6 +95,21 @@ def test_members_that_owe_a_restart_for_a_list_still_get_the_next_one(terminal, 
     failed = revoke_new_certificate(terminal, "leaked")
     assert failed.code == exit_codes.FAILED, failed
     assert former_lists.isdisjoint(machine.paths[CURRENT].target for machine in machines)
+
+
+def test_a_closed_peer_port_keeps_the_list_from_no_member(terminal, monkeypatch):
+    assert revoke_new_certificate(terminal, "first").code == 0
+    machines = terminal.world.members()
+    first_lists = {machine.paths[CURRENT].target for machine in machines}
+    observe_wire = SiteWorld._wire
+
+    def without_peers(*arguments):
+        return replace(observe_wire(*arguments), peer=Served(error="connection refused"), links=frozenset())
+
+    monkeypatch.setattr(SiteWorld, "_wire", without_peers)
+    monkeypatch.setattr(confirmation, "refuse_unreachable_peers", refuse_restarts)
+    assert "open connections still work" in revoke_new_certificate(terminal, "second").err
+    assert first_lists.isdisjoint(machine.paths[CURRENT].target for machine in machines)
 
 
 def test_cron_renews_in_a_paused_ca_replacement_of_0_7_with_a_list(terminal, monkeypatch):
