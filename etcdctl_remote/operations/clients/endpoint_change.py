@@ -197,14 +197,22 @@ def _rebuild_dangers(
 
     If the hosts are blank, `before` is empty. The old addresses are then taken from the nodes' certificates in the store.
     """
-    generation = session.certs.readable()
-    certified = {name for leaf in generation.leaves.values() for name in leaf.names} if generation else set()
     if before:
         any_stays = bool({*before.values()} & {*after.values()})
     else:
-        any_stays = bool(certified & {urlsplit(url).hostname for url in after.values()})
+        any_stays = bool(_certified_names(session) & {urlsplit(url).hostname for url in after.values()})
     if not any_stays or _stranded_places(session, after.values()):
         yield Danger(Circumstance.LOCKS_OUT, f"{_NONE_STAYS}. {RESTART}")
+
+
+def _certified_names(session: Session) -> set[str]:
+    """Return the names and addresses in the nodes' certificates; after `destroy`, in the last ones."""
+    generation = session.certs.readable()
+    if generation is None:
+        return set()
+    if not generation.leaves:
+        generation = session.certs.store.before_destroy(generation, cluster_id=0)
+    return {name for leaf in generation.leaves.values() for name in leaf.names}
 
 
 def _deliver_first(session: ConfirmedSession, state: ClusterState, name: str) -> None:
