@@ -211,7 +211,7 @@ def _certified_names(session: Session) -> set[str]:
     if generation is None:
         return set()
     if not generation.leaves:
-        generation = session.certs.store.before_destroy(generation, cluster_id=0)
+        generation = session.certs.store().before_destroy(generation, cluster_id=0)
     return {name for leaf in generation.leaves.values() for name in leaf.names}
 
 
