@@ -47,7 +47,7 @@ def test_no_task_quotes_the_trace_of_a_failing_wrapper(lab3):
     until(lambda: "+ false login hunter2" in execute(n2, "journalctl -u etcd -o cat"), "a failed start")
     until(lambda: execute(n2, "systemctl show -P SubState etcd").strip() == "auto-restart", "a failed start")
     status = drive.run(lab3, "status")
-    assert "/usr/local/bin/prepare" in status.out
+    assert f"correct ExecStartPre in {DROP_IN}:2" in status.out
     for done in (status, drive.run(lab3, "status", "-o", "json"), drive.run(lab3, "logs", "--node", "n2")):
         assert "hunter2" not in done.out + done.err
     execute(n2, 'rm "$1" /usr/local/bin/prepare', DROP_IN)
