@@ -22,6 +22,7 @@ from importlib import import_module
 from pathlib import Path
 
 import pytest
+from cryptography import x509
 from invoke.context import Context
 from invoke.exceptions import Exit
 from invoke.parser import Parser, ParserContext
@@ -32,12 +33,14 @@ from etcdctl_remote.engine.rollout.trials import new_certificates
 from etcdctl_remote.engine.session import observer as observer_module
 from etcdctl_remote.engine.session.observer import Observer
 from etcdctl_remote.errors import Problem, Unreachable
+from etcdctl_remote.observed.connectivity.acceptance import Acceptance
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.observed.member import log_events
 from etcdctl_remote.observed.member.answers import MemberConnections
 from etcdctl_remote.operations.auth import admin
+from etcdctl_remote.operations.certificates import revocation_check
 from etcdctl_remote.operations.connect import git_secrets, other_owners
-from etcdctl_remote.pki import reading
+from etcdctl_remote.pki import crl, reading
 from etcdctl_remote.plan import execute, steps
 from etcdctl_remote.preflight import checks
 from etcdctl_remote.remote.fleet import Fleet
@@ -47,6 +50,7 @@ from etcdctl_remote.tasks.runner.inventory_choice import ENVIRONMENT
 from tests.simulation.accounts import EtcdConnection, accounts_in
 from tests.simulation.builders import FAKE_ARCHIVE
 from tests.simulation.cluster import SimulatedClock
+from tests.simulation.machine import PKI
 from tests.simulation.settling import skip_settling
 from tests.simulation.site import SiteWorld, common_name
 
@@ -288,7 +292,16 @@ def _connect_checks(terminal: Terminal, patch) -> None:
         advice = "its data is lost: run `replace-node --name {}`"
         return [Finding(host.name, "data", Grade.FAIL, advice.format(host.name)) for host in wiped]
 
+    def probe(host, address, port, credential, protocol):
+        """Refuse a certificate that is in the port's revocation list."""
+        file = crl.FILES["client" if port == 2379 else "peer"]
+        listed = host.machine.visible_paths().get(f"{PKI}/current/{file}")
+        serial = x509.load_pem_x509_certificate(credential.certificate_pem).serial_number
+        is_revoked = listed and f"{serial:x}" in crl.parse_serials(listed.content)
+        return Acceptance(accepted=not is_revoked, detail="")
+
     patch(checks, "run", check_data)
+    patch(revocation_check, "probe", probe)
     patch(Observer, "member_setup", lambda *_: None)
     patch(log_events, "read", lambda *_: log_events.parse(""))
     patch(canary, "disturbs", lambda plan: False)  # so no canary runs

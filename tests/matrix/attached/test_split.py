@@ -64,7 +64,7 @@ def prune_and_fetch_sides(lab, etcdctl, output):
     listed = drive.must(lab, "backup.list").out
     assert listed.count("may be the only copy") == 2, listed
     assert "no quorum" not in listed
-    for command in set(re.findall(r"`(restore --from \S+ --prefix [^`]+)`", output)):
+    for command in set(re.findall(r"`(restore --from \S+ --prefix [^`]+?)(?: -i \S+)?`", output)):
         drive.must(lab, *shlex.split(command), "-y")
     # The keys of all three hosts: 1 + 2 + 3.
     assert len(etcdctl(lab.nodes[2], "get", "/app/", "--prefix", "--keys-only").split()) == 6

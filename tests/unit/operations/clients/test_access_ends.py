@@ -16,7 +16,6 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.engine import confirmation
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.member.member_state import Served
-from etcdctl_remote.operations.certificates import revoke
 from etcdctl_remote.pki.store import KEPT, Store
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from tests import exit_codes
@@ -36,7 +35,6 @@ class MembersSite(SiteWorld, MembershipWorld):
 
 @pytest.fixture
 def terminal(tmp_path, monkeypatch):
-    monkeypatch.setattr(revoke, "verify_revocation", lambda *_: None)  # it needs real ports
     return deployed_site(SiteWorld, tmp_path, monkeypatch, with_auth=False)
 
 
@@ -226,7 +224,6 @@ def test_status_names_a_deleted_client_until_it_is_revoked(terminal):
 
 @pytest.mark.parametrize("is_cleaned", [True, False])
 def test_status_names_a_removed_node_only_while_its_host_has_working_keys(tmp_path, monkeypatch, is_cleaned):
-    monkeypatch.setattr(revoke, "verify_revocation", lambda *_: None)
     terminal = deployed_site(MembersSite, tmp_path, monkeypatch, size=4, with_auth=False)
     if not is_cleaned:
         terminal.world.take_away("n4")
