@@ -202,9 +202,11 @@ def test_newer_data_is_given_up_only_by_an_accepted_backup_and_an_allowed_replac
 
 @pytest.mark.preinstalled
 def test_after_a_fallen_revision_confirm_alone_does_not_start_a_diverged_member(lab3):
-    """Only `health` runs while n3 is ahead. It sees the fall, but reads no stopped member's data."""
+    """Only `health` runs while n3 is ahead. It sees the fall, but cannot reach n3 to read its data."""
     lose_newer_keys(lab3, back_up=True)
+    execute(lab3.node("n3"), "systemctl stop ssh")
     assert drive.run(lab3, "health").code == exit_codes.FAILED
+    execute(lab3.node("n3"), "systemctl start ssh")
     put_keys(lab3.nodes[0], "/later/", count=110)
 
     with drive.assert_untouched(lab3, but="n[12]:/var/lib/etcd/member"):
