@@ -21,7 +21,7 @@ from ...observed.clients.accounts import auth_is_on
 from ...plan.step import Fact, LossNote, Plan
 from ...plan.steps.auth import ChangeAuth
 from ..patroni import patroni
-from .deliver import STEPS, UNREAD_USERS, deliver, forecast, survey
+from .deliver import STEPS, deliver, forecast, survey
 from .planner import LacksUser
 from .state import Place, is_absent, observe_directories
 
@@ -49,7 +49,7 @@ class ClientsPart(Part):
                 clients_plan = forecast(session, *survey(session, self._update, ahead=bool(plan)))
             changes_users = any(isinstance(step, ChangeAuth) for step in (*plan.steps, *clients_plan.steps))
             if changes_users and tokens.auth_seen_enabled(session) and not tokens.uses_simple_tokens(session):
-                clients_plan = clients_plan.then(_stale_tokens(session, clients_plan))
+                clients_plan = clients_plan.then(_stale_tokens(session))
         except Problem as problem:
             if self._update.sets_auth and not self._update.rebuilds:
                 raise
@@ -102,10 +102,10 @@ def _refuse_unenforced_limits(session: Session) -> None:
             raise mark_unchanged(Refused(limits, CHOOSE_AUTH))
 
 
-def _stale_tokens(session: Session, clients_plan: Plan) -> Plan:
-    """Warn of an old Patroni. If etcd's users could not be read, most likely none changes, and a repair must not wait."""
+def _stale_tokens(session: Session) -> Plan:
+    """Warn of an old Patroni. Without a quorum, etcd's users are not read: most likely none changes, and a repair must not wait."""
     warnings = patroni.stale_token_warnings(session)
-    if UNREAD_USERS in clients_plan.notes:
+    if not session.observer.last_seen.has_quorum:
         return Plan("", notes=tuple(map(LossNote, warnings.dangers)))
     return warnings
 
