@@ -103,7 +103,7 @@ def _refuse_unenforced_limits(session: Session) -> None:
 
 
 def _stale_tokens(session: Session) -> Plan:
-    """Warn of an old Patroni. Without a quorum, etcd's users are not read: most likely none changes, and a repair must not wait."""
+    """Warn of an old Patroni. Without a quorum, a change of users is only a guess, which must not stop a repair."""
     warnings = patroni.stale_token_warnings(session)
     if not session.observer.last_seen.has_quorum:
         return Plan("", notes=tuple(map(LossNote, warnings.dangers)))
