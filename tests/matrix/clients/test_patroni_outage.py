@@ -29,9 +29,8 @@ def advice(lab):
 
 def test_start_after_a_restore_that_was_killed_after_the_swap(lab3, programs):
     """The backup names pg1 as the leader, but pg1 now lacks commits."""
-    restore = f"restore --from latest --confirm {lab3.name}"
     with patroni_pair.running_pair(lab3, programs, declared=True) as pair:
-        drive.must(lab3, "backup")
+        restore = f"restore --from {drive.document(lab3, 'backup')['name']} --confirm {lab3.name}"
         pair.switch_over("pg2")
         pair.lag("pg2")  # pg2 commits rows that the replica pg1 does not get
         with pair.keeping("pg2"):
