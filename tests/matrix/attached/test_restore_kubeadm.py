@@ -62,8 +62,8 @@ def lose_disks(*nodes):
 def restore(k8s):
     """Back up the ConfigMap `precious`, and return the command that restores it."""
     create_config_map(k8s, "precious")
-    run(k8s, "backup")
-    return f"restore --from latest --confirm {k8s.name}"
+    backup = run(k8s, "backup -o json").json()["name"]
+    return f"restore --from {backup} --confirm {k8s.name}"
 
 
 @pytest.fixture
