@@ -224,10 +224,7 @@ def break_next_restart(lab: Lab, version: str, *words: str) -> LabNode:
 
 def kill_after_step(lab: Lab, step: str, *words: str) -> None:
     """Run a task, and kill it as soon as the first step with this title is done."""
-    plan = drive.document(lab, *words, "--dry-run")
-    titles = [planned["step"] for stage in plan["stages"] for planned in stage["steps"]]
-    # Kill the run after the step with this index.
-    done = drive.run(lab, "any", str(titles.index(step)), "after", *words, "-y", program=PROGRAM_KILLED_AT)
+    done = drive.run(lab, "all", step, "after", *words, "-y", program=PROGRAM_KILLED_AT)
     assert done.code == KILLED, done
 
 
