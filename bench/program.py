@@ -47,7 +47,7 @@ class Program:
         return (*self.argv, "rotate-certs", "--force", "--yes", "-i", str(self.inventory))
 
     def restart(self) -> tuple[str, ...]:
-        return (*self.argv, "restart", "--again", "--yes", "-i", str(self.inventory))
+        return (*self.argv, "restart", "--yes", "-i", str(self.inventory))
 
     def upgrade(self, version: str) -> tuple[str, ...]:
         return (*self.argv, "upgrade", "--to", version, "--yes", "-i", str(self.inventory))

@@ -29,10 +29,6 @@ def patch_invoke() -> None:
     atexit.register(flush_at_exit)
 
 
-adopt = patch_invoke
-"""The name that a `tasks.py` copied from 0.2.0 imports."""
-
-
 def _explain_error(error: ParseError) -> str:
     return explain_parse_error(error, "invoke")
 

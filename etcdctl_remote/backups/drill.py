@@ -94,8 +94,7 @@ def drill_on_node(
 ) -> DrillResult:
     """Restore on a node at low priority, and only if that leaves free space for the node's own member."""
     need = _space_needed(snapshot) + snapshot.stat().st_size + MARGIN  # the upload needs space too
-    # The script works in `OWN`, and removes what old releases of this program left in `FORMER_DRILLS`.
-    values = (programs, temporary_root(), str(need), str(compact), Layout.OWN, Layout.FORMER_DRILLS)
+    values = (programs, temporary_root(), str(need), str(compact), Layout.OWN)
     began = time.monotonic()
     command = Command(scripts.load("backups/drill"), values, about=_ABOUT, timeout=restore_timeout(need))
     try:

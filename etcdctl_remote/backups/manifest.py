@@ -203,7 +203,7 @@ class Manifest:
 
     @property
     def format(self) -> int:
-        """The oldest format that has its fields, so that as many releases as possible can read it."""
+        """The oldest format that has its fields. The number is signed too, so a stored manifest must keep it."""
         if self.counted or self.fell_from:
             return FORMAT
         if self.agreement:

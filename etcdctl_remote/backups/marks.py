@@ -1,7 +1,7 @@
 """A *mark* is a small file beside a backup, such as `NAME.undone`. It records what the operator has decided about its data.
 
-It is no part of the manifest, which is signed, and which earlier releases must still read. They ignore a mark. It needs no
-signature: it can keep a backup, or raise or end a doubt, but never makes a backup count.
+It is no part of the manifest, which is signed. It needs no signature itself: it can keep a backup, or raise or end a
+doubt, but never makes a backup count.
 """
 
 from __future__ import annotations

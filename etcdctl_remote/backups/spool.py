@@ -14,8 +14,6 @@ from ..local import disk
 from ..values.quantities import size
 
 PREFIX = "run."
-_FORMER_DRILLS = "drill."
-"""The prefix of the folders in which releases up to 0.6.0 ran their test restores. They have a file `held` too."""
 _LOCK_FILE = "held"
 
 
@@ -46,7 +44,7 @@ def spool(place: Path) -> Iterator[Path]:
 
 def _sweep(place: Path) -> None:
     """Remove the folders whose lock file no run holds any more."""
-    for folder in (*place.glob(f"{PREFIX}*"), *place.glob(f"{_FORMER_DRILLS}*")):
+    for folder in place.glob(f"{PREFIX}*"):
         try:
             with (folder / _LOCK_FILE).open("r+") as lock_file:
                 fcntl.flock(lock_file, fcntl.LOCK_EX | fcntl.LOCK_NB)

@@ -41,7 +41,6 @@ class Layout:
     # Replaces `RELEASES` for the restore of an attached cluster, where that may belong to the tool that runs the members.
     RESTORE_RELEASES = "/opt/etcdctl-remote-restore"
     POD_LOGS = f"{OWN}/pod-logs"  # copies of the logs that kubelet deletes when a pod stops
-    FORMER_DRILLS = "/var/tmp/etcdctl-remote"  # noqa: S108 (0.1.0 ran drills there; only root's files are removed)
     LOCK = "/run/etcdctl-remote.lock"
     FIRST_START = "/run/etcdctl-remote.first-start"  # the unit's environment file for a first start
     TRIAL = "/run/etcdctl-remote.trial"  # for a trial start of etcd; the lock allows only one at a time

@@ -46,7 +46,9 @@ class Risk(Enum):
         "while one member is unavailable, the others must keep running: one more failure stops the cluster",
     )
     THIN = Coded("no-spare", "no spare member left: one more failure stops the cluster")
-    OUTAGE = Coded("outage", "the cluster will be unavailable: too few members remain for a quorum")
+    OUTAGE = Coded(
+        "outage", "the cluster will be unavailable, because this takes too many members out of service"
+    )
 
     @property
     def severe(self) -> bool:

@@ -137,15 +137,6 @@ class LossNote(str):
         return note
 
 
-def as_shown(note: str) -> str:
-    """Return a note as the screen shows it. Only the note of an outage changes, to say that the plan causes it.
-
-    JSON keeps the original sentence, because scripts compare it.
-    """
-    planned = "the cluster will be unavailable, because this plan takes too many members out of service"
-    return planned if code_of(note) == "outage" else note
-
-
 @dataclass(frozen=True)
 class Plan:
     """Stages in order, computed before anything is touched. Falsy when nothing is to do."""

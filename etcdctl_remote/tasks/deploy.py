@@ -191,15 +191,11 @@ def stop(
 
 
 @changing
-@helps(
-    node="restart only this node; can be repeated (default: all nodes)",
-    again="has no effect: every run restarts all selected members",
-)
+@helps(node="restart only this node; can be repeated (default: all nodes)")
 def restart(
     context: Context,
     flags: ChangeFlags,
     node: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
-    again: bool = False,
 ) -> None:
     """Restart the members one at a time.
 
@@ -221,8 +217,7 @@ def restart(
 
     refuse_unknown(node, load(choose_inventory(flags.inventory)))
     on_success = "every restarted member is healthy"
-    journal_flags = {"node": node, "again": again}
-    run_and_report(upkeep_policy("restart"), operation, flags, on_success, journal_flags=journal_flags)
+    run_and_report(upkeep_policy("restart"), operation, flags, on_success, journal_flags={"node": node})
 
 
 @changing

@@ -159,23 +159,21 @@ class _Section(NamedTuple):
 def look_up(words: list[str]) -> tuple[str, str] | None:
     """Return a page's name and the text to show: the page that the words name, or the section that fits best.
 
-    That is the one with the shortest heading that has the words. For `help PAGE WORDS` the order is: a section of PAGE, a
-    section of another page (an old link's section may have moved), all of PAGE. The glossary is the last resort.
+    That is the one with the shortest heading that has the words. `help PAGE WORDS` looks only in PAGE. The glossary
+    is the last resort.
     """
     pages = {name: path.read_text("utf-8") for name, path in topics().items()}
     if (query := _anchor(" ".join(words))) in pages:
         return query, pages[query]
     if words[0] in pages:
         query = _anchor(" ".join(words[1:]))
+        pages = {words[0]: pages[words[0]]}
     matches = [
         _Section(name, anchor, text)
         for name, page in pages.items()
         for anchor, text in sections(page)
         if query and f"-{query}-" in f"-{anchor}-"  # only whole words match
     ]
-    matches = [section for section in matches if section.page == words[0]] or matches
-    if not matches and words[0] in pages:
-        return words[0], pages[words[0]]
     if not matches:
         glossary = pages.get("glossary", "")
         is_defined = f"\n| {' '.join(words)} |" in glossary  # a row of the glossary's table

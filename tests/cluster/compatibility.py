@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 import json
-import shutil
-from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
 from etcdctl_remote.lab.model import Lab
-from tests import exit_codes
 from tests.released import Installed
 from tests.waiting import until
 
@@ -20,25 +17,6 @@ MAIN = drive.PROGRAM[1:]
 """The arguments with which any Python runs the program that it has installed."""
 ETCD = "3.5.16"
 """A version of etcd that all our releases know. Debian has it, so it need not be built."""
-READ_ONLY_TASKS = (
-    "plan",
-    "status",
-    "health",
-    "members",
-    "versions",
-    "alarms",
-    "certs",
-    "backup.list",
-    "audit",
-)
-SLOWER = {"settings": "{heartbeat-interval: 200, election-timeout: 2000}"}
-EXIT_CASES = (
-    (exit_codes.CHANGES, SLOWER, ("plan",)),
-    (0, SLOWER, ("deploy", "--dry-run")),
-    (exit_codes.REFUSED, {"paths": "{data: /srv/etcd}"}, ("deploy", "-y")),
-    (exit_codes.USAGE, {}, ("destroy", "--confirm", "another")),
-)
-"""Each case has the expected exit code, a change of the inventory, and the task."""
 STOPPED = "stop etcd"
 MOVED_ASIDE = "move * aside*"
 SWITCHED = "write /etc/etcd/identity"
@@ -105,49 +83,13 @@ def share_store(lab: Lab, folder: Path) -> None:
     drive.edit(lab, pki=json.dumps({"shared": shared}))
 
 
-def deploy_without_restart(lab: Lab, release: Installed, folder: Path) -> None:
-    """Deploy with this checkout, through a copy of the released `tasks.py`: only `etcdctl.sh` and the record change."""
-    shutil.copy(release.source / "tasks.py", folder)
+def deploy_without_restart(lab: Lab) -> None:
+    """Deploy with this checkout: only `etcdctl.sh` and the record change."""
     with drive.assert_untouched(lab, but=r"/var/lib(/etcd|$)|/usr/local/bin(/etcdctl\.sh)?$"):
-        drive.must(lab, "deploy", "-y", program=(*drive.INVOKE, "--search-root", str(folder)))
+        drive.must(lab, "deploy", "-y")
         drive.assert_converged(lab)
 
 
-def documents(lab: Lab, release: Installed, tasks: Sequence[str] = READ_ONLY_TASKS) -> dict[str, Any]:
-    """Return the JSON that a released version prints, by task."""
-    return {task: drive.must(lab, task, "-o", "json", program=program(release)).json() for task in tasks}
-
-
-def assert_fields_remain(lab: Lab, before: dict[str, Any]) -> None:
-    """Each task still prints every field of its former document, with a value of the same type."""
-    for task, document in before.items():
-        assert set(_fields(document)) - set(_fields(drive.document(lab, task))) == set(), task
-
-
-def assert_same_exits(lab: Lab, release: Installed) -> None:
-    """A pending change, a dry run, a refusal and a mistake have the same exit code and keep their fields."""
-    inventory = lab.inventory.read_bytes()
-    for code, change, words in EXIT_CASES:
-        drive.edit(lab, **change)
-        before, after = (
-            drive.run(lab, *words, "-o", "json", program=command)
-            for command in (program(release), drive.PROGRAM)
-        )
-        assert (before.code, after.code) == (code, code), (before, after)
-        assert set(_fields(before.json())) - set(_fields(after.json())) == set(), words
-        if release.version != "0.1.0":  # 0.2.0 reworded them
-            assert after.json().get("risks") == before.json().get("risks"), words
-        lab.inventory.write_bytes(inventory)
-
-
-def _fields(document: Any, above: str = "") -> Iterator[str]:
-    """Yield the path of every field of a JSON document, and that path with the type of its value."""
-    if isinstance(document, dict):
-        for name, value in document.items():
-            yield f"{above}.{name}"
-            if value is not None:
-                yield f"{above}.{name}: {'number' if type(value) in (int, float) else type(value).__name__}"
-            yield from _fields(value, f"{above}.{name}")
-    elif isinstance(document, list):
-        for value in document:
-            yield from _fields(value, f"{above}[]")
+def last_change(lab: Lab, release: Installed) -> Any:
+    """Return the last change as a released version reads it."""
+    return drive.must(lab, "status", "-o", "json", program=program(release)).json()["last_change"]

@@ -224,18 +224,6 @@ def test_etcd_ends_with_a_killed_run_and_the_next_drill_removes_its_files(
     assert backup.leftovers() == []
 
 
-@only_newest_release
-def test_pid_file_left_by_0_6_0_does_not_get_a_process_killed(backup: Backup) -> None:
-    """The drills of version 0.6.0 left a file with etcd's process ID, which may by now be that of another process."""
-    old_folder = backup.place / "drill.abcdef"
-    old_folder.mkdir()
-    (old_folder / "held").touch()
-    with subprocess.Popen(["cat"], stdin=subprocess.PIPE, cwd=old_folder) as bystander:
-        (old_folder / "pid").write_text(f"{bystander.pid}\n")
-        backup.drill()
-        assert (bystander.poll(), old_folder.exists()) == (None, False)
-
-
 def test_a_drill_needs_only_the_tools_of_posix(backup: Backup, tmp_path: Path, monkeypatch) -> None:
     """The PATH has only POSIX's tools, as on macOS. `refused_calls` lists the calls that went beyond POSIX."""
     tools = posix_tools(tmp_path / "posix")

@@ -8,12 +8,12 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from pydantic import BaseModel
 
 from etcdctl_remote.desired.inventory import schema
 from etcdctl_remote.tasks import namespace
 from etcdctl_remote.tasks.help import GROUPS
 from tests.cluster import guide_pages
+from tests.unit.manual import inventory_keys, rows
 from tests.unit.printed_strings import strings
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -35,22 +35,6 @@ def documents() -> tuple[Path, ...]:
     names = [name for name in git_files.stdout.split("\0") if name]
     paths = [ROOT / name for name in names] or [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")]  # without git
     return tuple(sorted(path for path in paths if path.is_file()))
-
-
-def keys(model: type[BaseModel], prefix: str = "") -> Iterator[str]:
-    """Yield every key of the inventory as the manual writes it: `ssh.user`, `nodes.<name>.address`."""
-    for name, field in model.model_fields.items():
-        yield prefix + (field.alias or name)
-        if prefix:  # only two levels of keys are listed
-            continue
-        inner = schema.Node if name == "nodes" else field.annotation
-        if isinstance(inner, type) and issubclass(inner, BaseModel):
-            yield from keys(inner, f"{name}.<name>." if name == "nodes" else f"{name}.")
-
-
-def rows(text: str) -> set[str]:
-    """Return the first cell of every table row that begins with code."""
-    return set(re.findall(r"^\| `([^`]+)` \|", text, re.M))
 
 
 def anchors(path: Path) -> set[str]:
@@ -130,8 +114,9 @@ def commands(text):
 
 @pytest.mark.parametrize("path", documents(), ids=lambda path: str(path.relative_to(ROOT)))
 def test_commands_in_pages_have_real_tasks_and_flags(path):
-    """Operators copy these commands."""
-    for task, rest in commands(path.read_text("utf-8")):
+    """Operators copy these commands, except those that the changelog lists as removed."""
+    text = re.sub(r"(?s)\n### Removed\n.*?(?=\n#)", "", path.read_text("utf-8"))
+    for task, rest in commands(text):
         accepted, _ = flags(OWN_NAMES[task])
         assert set(re.findall(r" (--?[a-z][\w-]*)", rest)) <= accepted | {"--help", "--debug"}, task + rest
 
@@ -161,7 +146,7 @@ def test_every_command_of_a_page_is_found():
     assert list(commands(page)) == [("backup", " "), ("backup.prune", " --yes"), ("start", " -n")]
 
 
-@pytest.mark.parametrize("key", tuple(keys(schema.Inventory)))
+@pytest.mark.parametrize("key", tuple(inventory_keys(schema.Inventory)))
 def test_the_manual_lists_the_key(key: str) -> None:
     documented = rows(manual("inventory.md"))
     assert key in documented or any(row.startswith(f"{key}.") for row in documented)
@@ -169,7 +154,7 @@ def test_the_manual_lists_the_key(key: str) -> None:
 
 def test_the_manual_lists_no_unknown_key() -> None:
     dotted = {row for row in rows(manual("inventory.md")) if re.fullmatch(r"[\w<>]+\.[\w<>.]+", row)}
-    assert dotted <= set(keys(schema.Inventory))
+    assert dotted <= set(inventory_keys(schema.Inventory))
 
 
 def test_symptoms_quote_what_the_program_prints():

@@ -74,18 +74,9 @@ def test_a_page_wins_over_a_heading(name):
     assert look_up([name]) == (name.lower(), topics()[name.lower()].read_text())
 
 
-@pytest.mark.parametrize(
-    # The words after `help` that an older version printed, and the page that has the subject now.
-    ("link", "page"),
-    [
-        ("tasks the-safety-check", "safety"),
-        ("backups restore", "recovery"),
-        ("attached restore", "attached"),
-        ("troubleshooting the-login-fails", "troubleshooting"),
-    ],
-)
-def test_a_link_of_a_released_version_leads_to_its_section_or_else_to_its_page(link, page):
-    assert look_up(link.split())[0] == page
+def test_a_heading_is_looked_up_only_in_the_page_that_is_named():
+    assert look_up(["safety", "the-safety-check"])[0] == "safety"
+    assert look_up(["tasks", "the-safety-check"]) is None
 
 
 def test_a_word_without_a_heading_is_looked_up_in_the_glossary():

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from ...plan.permit import dangers, risks
-from ...plan.step import Detail, LossNote, PlainLines, Plan, Stage, Step, as_shown
+from ...plan.step import Detail, LossNote, PlainLines, Plan, Stage, Step
 from ...values.codes import code_of
 from ...values.dangers import Purpose, allow_flags, circumstances
 from ...values.quantities import pluralize
@@ -62,7 +62,7 @@ class PlanView:
         lines = [title, *steps, *copies, *notes] if width else [title, *copies, *notes, *steps]
         if warnings := losses(self.plan):
             lines.append("")
-            lines += [paint(f"warning: {one_line(as_shown(warning))}", "red") for warning in warnings]
+            lines += [paint(f"warning: {one_line(warning)}", "red") for warning in warnings]
         return "\n".join(lines)
 
     def _notes(self, paint: Paint, *, brief: bool, hides_steps: bool) -> Iterator[str]:

@@ -124,13 +124,7 @@ def runs_document(runs: Iterable[Run]) -> dict[str, object]:
 
 def run_document(run: Run) -> dict[str, object]:
     """Return the JSON shape of `audit --run ID`: the summary and every entry."""
-    return {**_summary(run), "entries": [_public_fields(entry) for entry in run.entries]}
-
-
-def _public_fields(fields: Entry) -> Entry:
-    """Drop `run`, `kind` and `code`, also within `stages`: the JSON of `audit` must not change as the journal gains keys."""
-    public = {key: value for key, value in fields.items() if key not in ("run", "kind", "code")}
-    return {**public, "stages": [*map(_public_fields, public["stages"])]} if public.get("stages") else public
+    return {**_summary(run), "entries": list(run.entries)}
 
 
 def _summary(run: Run) -> dict[str, object]:

@@ -55,7 +55,6 @@ class HostNote:
         return max((phases[word] for word in self.words if word in phases), default=RunPhase.SWITCHING)
 
     def encode(self) -> bytes:
-        """An ended note does not begin with its stamp. So our releases before 0.7.0 ignore it, and undo nothing."""
         words = (_ENDED, self.stamp, "done") if self.phase is RunPhase.ENDED else (self.stamp, *self.words)
         return f"{' '.join(words)}\n".encode()
 

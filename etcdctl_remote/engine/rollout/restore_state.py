@@ -273,9 +273,9 @@ def refuse_task(cluster: ClusterSpec, note: RestoreNote | None, policy: TaskPoli
 def refuse_unfinished(cluster: ClusterSpec, note: RestoreNote | None) -> None:
     if note is None or not note.switching:
         return
-    message = f"{note} has not finished; nothing was changed"
-    if not has_store(cluster):  # an attached cluster; users' scripts rely on this JSON code
-        raise Refused(Coded("restore-unfinished", message), advice(note))
+    message = Coded("restore-unfinished", f"{note} has not finished; nothing was changed")
+    if not has_store(cluster):  # an attached cluster has no `deploy`
+        raise Refused(message, advice(note))
     path = cluster.paths.restore_note
     raise Refused(
         message,

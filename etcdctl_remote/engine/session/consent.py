@@ -17,7 +17,7 @@ from typing import Protocol
 from ...errors import NoTerminal, Refused, UsageError
 from ...observed.state import clock
 from ...plan.permit import dangers
-from ...plan.step import Plan, as_shown
+from ...plan.step import Plan
 from ...values.codes import Coded
 from ...values.dangers import Circumstance, Danger, allow_flags, circumstances
 
@@ -105,7 +105,7 @@ class Consent:
 
     def _has_typed_name(self, plan: Plan) -> bool:
         try:
-            return self.asker.confirm_by_name(self.cluster, "; ".join(map(as_shown, dangers(plan))))
+            return self.asker.confirm_by_name(self.cluster, "; ".join(dangers(plan)))
         except NoTerminal as problem:
             problem.hint = self._how_to_confirm(plan)
             raise

@@ -239,7 +239,7 @@ def _why_down(cluster: ClusterSpec, state: ClusterState, row: StatusRow, host: H
     if allows(cluster, "readdress") and (lost := describe_lost_address(cluster.node(name), host)):
         return lost
     if cause := find_cause(cluster, state, name):
-        return _coded_cause(cluster, host, f"{name} {describe_problem(host, cause)}").with_fix(cause.fix)
+        return _coded_cause(host, f"{name} {describe_problem(host, cause)}").with_fix(cause.fix)
     if host.may_be_serving:
         return Coded("unhealthy", f"{name} runs, but could not be asked: {host.endpoint_error}")
     all_members_run = isinstance(fix, data_loss.NoneToStart)
@@ -259,18 +259,14 @@ def _why_down(cluster: ClusterSpec, state: ClusterState, row: StatusRow, host: H
     )
 
 
-def _coded_cause(cluster: ClusterSpec, host: HostState, message: str) -> Coded:
-    """Give the message about a member's trouble its code for JSON.
-
-    Only attached clusters get `frozen` and `data-lost` here. Earlier releases gave those codes, and scripts may use them.
-    """
+def _coded_cause(host: HostState, message: str) -> Coded:
+    """Give the message about a member's trouble its code for JSON."""
     if host.health.ok or host.denied or obstacles(host) or host.missing_files:
         return Coded("needs-repair", message)
-    if not is_managed(cluster):
-        if host.unit.frozen == "signal":
-            return Coded("frozen", message)
-        if host.failure and host.failure.kind is Topic.DATA:
-            return Coded("data-lost", message)
+    if host.unit.frozen == "signal":
+        return Coded("frozen", message)
+    if host.failure and host.failure.kind is Topic.DATA:
+        return Coded("data-lost", message)
     return Coded("unhealthy", message)
 
 

@@ -17,7 +17,7 @@ OUR_PAUSE = "on"
 RECORD = PAUSE_RECORD.encode()
 """The start of the key that lists a paused scope's members, one a line. The scope's prefix, as /service/pg/, follows."""
 _PRIMARY = RECORD + b"-primary"
-"""The start of the key that names a paused scope's leader. Versions before 0.5.0 neither write nor read that key."""
+"""The start of the key that names a paused scope's leader."""
 
 
 @dataclass(frozen=True)

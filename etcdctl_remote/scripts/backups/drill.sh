@@ -1,7 +1,7 @@
 #!/bin/sh
 # Test-restore the snapshot on standard input (plain or gzip) in a temporary directory of a node: see `lib/drill.sh`.
 # Arguments: $1 the folder of the programs, $2 what `lib/temporary_root.sh` takes, $3 bytes that have to be free, $4 the
-# revision to compact to first, or 0, $5 where to work, $6 where former releases worked.
+# revision to compact to first, or 0, $5 where to work.
 # Writes: a directory in $5, removed at the end; removes those that killed runs left.
 #
 # A run locks `held` in its directory as long as its shell lives, and the file gets that name only once it is locked.
@@ -24,10 +24,6 @@ sweep() {
 
 # Creates `$own`, which is locked while this runs, and removed at the end.
 enter_own_directory() {
-  [ -L "$former" ] || [ ! -O "$former" ] || (
-    cd -- "$former" && sweep
-    rmdir -- "$former" 2>/dev/null
-  )
   mkdir -p -- "$place" && cd -- "$place" || exit 1
   sweep
   require_free "$place" "$need"
@@ -48,7 +44,6 @@ remove_own_directory() {
 programs=$1
 need=$3
 place=$5
-former=$6
 umask 077
 enter_own_directory
 gzip -cdf | cat >snapshot || exit 28

@@ -13,8 +13,7 @@
 
 open_both "$1" "$2"
 flock -w 1 9 || exit_locked "$1"
-# The empty line hides the rest of a longer text: our first release reads a number there, and fails on one like 089.
-printf '%s\n%s\n\n' "$3" "$self" 1<>"$1" || exit 1
+printf '%s\n%s\n' "$3" "$self" 1<>"$1" || exit 1
 flock -w 2 8 || tell "$2"
 : >"$2"
 exec 8>&-

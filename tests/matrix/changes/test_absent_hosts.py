@@ -121,7 +121,6 @@ def test_a_restore_that_a_release_gave_up_does_not_return_with_a_host(lab3, form
     execute(n3, "until etcdctl.sh get original; do sleep 0.2; done")
     assert "restore-unfinished" not in advice_codes(lab3)
     drive.must(lab3, "deploy", "-y")
-    assert "restore-unfinished" not in drive.must(lab3, "status", program=program).out
     assert common_values(lab3.nodes, "original") == ("yes",)
 
 

@@ -41,7 +41,7 @@ from tests.reporting import SUMMARY_LINE, RecordProperty
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-RESTART = ("restart", "--again", "--no-canary", "-y")
+RESTART = ("restart", "--no-canary", "-y")
 OUTAGE_SECONDS = 4.0
 """Seconds without a write that count as an outage. With `SLOW_START`, a lost quorum lasts 8 s. An election takes 1 s."""
 DROPINS = "/etc/systemd/system/etcd.service.d"

@@ -41,7 +41,7 @@ def test_rolling_restart_loses_no_write_and_can_be_rerun_after_a_kill(lab3: Lab)
     assert drive.run(lab3, *kill_point, "restart", "-y", program=PROGRAM_KILLED_AT).code == KILLED
     after_kill = drive.pids(lab3)
     assert len(restarted_nodes(before, after_kill)) == 1
-    drive.must(lab3, "restart", "-y", "--again")  # also the member that has just restarted
+    drive.must(lab3, "restart", "-y")  # also the member that has just restarted
     assert sorted(restarted_nodes(after_kill, drive.pids(lab3))) == ["n1", "n2", "n3"]
 
 

@@ -263,7 +263,7 @@ def test_canary_reports_a_lossless_restart_and_detects_a_fault(lab3: Lab) -> Non
     follower = next(node for node in lab3.nodes if node.name != leader)
     # Count the runs in the journal, so that `await_event` looks only at the next one.
     earlier_runs = len(runs(read(journal_path(lab3.inventory))))
-    process = drive.start(lab3, "restart", "-y", "--node", follower.name, "--again")
+    process = drive.start(lab3, "restart", "-y", "--node", follower.name)
     drive.await_event(lab3, process, "step", "restart etcd", runs=earlier_runs)
     # The real fault: freeze the leader for 2.5 s while the follower restarts.
     execute(

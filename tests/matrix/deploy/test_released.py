@@ -1,7 +1,6 @@
 """This version takes over from each released version. `tests/journeys/test_released.py` has the basic case.
 
-A task runs with the released version if it gets `program=`, and otherwise with this one. `compatibility.documents` collects
-the released version's JSON, and `assert_fields_remain` asserts that this version still prints every field.
+A task runs with the released version if it gets `program=`, and otherwise with this one.
 `installed_cluster` sets a cluster up as another tool would, and writes the key `precious` with the value "kept".
 """
 
@@ -34,19 +33,16 @@ SINCE_0_6 = pytest.mark.parametrize("former", released.since("0.6.0"), indirect=
 
 
 @pytest.mark.parametrize("former", released.COMMITS, indirect=True)
-def test_json_exit_codes_and_backups_of_a_released_version_still_work(
-    lab_factory: drive.Factory, former: released.Installed, tmp_path: Path
+def test_cluster_and_backups_of_a_released_version_still_work(
+    lab_factory: drive.Factory, former: released.Installed
 ) -> None:
     """Here the released version also installs etcd itself."""
     lab3 = lab_factory(version=compatibility.ETCD)
     drive.must(lab3, "deploy", "-y", program=compatibility.program(former))
     drive.put(lab3.nodes[0], "before", "kept")
     drive.must(lab3, "backup", program=compatibility.program(former))
-    documents = compatibility.documents(lab3, former)
 
-    compatibility.deploy_without_restart(lab3, former, tmp_path)
-    compatibility.assert_fields_remain(lab3, documents)
-    compatibility.assert_same_exits(lab3, former)
+    compatibility.deploy_without_restart(lab3)
 
     drive.put(lab3.nodes[0], "before", "overwritten")
     drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
@@ -56,7 +52,7 @@ def test_json_exit_codes_and_backups_of_a_released_version_still_work(
 
 @pytest.mark.preinstalled
 @SINCE_0_3
-def test_clients_and_auth_of_a_released_version_stay_as_they_are(lab_factory, former, tmp_path):
+def test_clients_and_auth_of_a_released_version_stay_as_they_are(lab_factory, former):
     lab = lab_factory(version=compatibility.ETCD)
     n1 = lab.nodes[0]
     program = compatibility.program(former)
@@ -66,13 +62,10 @@ def test_clients_and_auth_of_a_released_version_stay_as_they_are(lab_factory, fo
     drive.must(lab, "deploy", "-y", program=program)
     drive.put(n1, "/app/before", "kept")
     drive.must(lab, "backup", program=program)
-    documents = compatibility.documents(lab, former)
-    documents["usage"] = drive.must(lab, "usage", "-o", "json", program=program).json()
     auth_before = clients.auth_state(n1)
     reloads_before = execute(n1, "cat /srv/reloads")
 
-    compatibility.deploy_without_restart(lab, former, tmp_path)
-    compatibility.assert_fields_remain(lab, documents)
+    compatibility.deploy_without_restart(lab)
     assert clients.auth_state(n1) == auth_before
     assert execute(n1, "cat /srv/reloads") == reloads_before
 
@@ -94,11 +87,9 @@ def test_cluster_adopted_by_a_released_version_needs_no_restart_and_can_be_given
         assert adopting.inspect_hosts(lab3, program=program).code == 0
         before = adopting.files(lab3)
         drive.must(lab3, "adopt", "-y", program=program)
-        documents = compatibility.documents(lab3, former)
 
         assert "nothing to do" in drive.must(lab3, "adopt", "-y").out
-        compatibility.deploy_without_restart(lab3, former, tmp_path)
-        compatibility.assert_fields_remain(lab3, documents)
+        compatibility.deploy_without_restart(lab3)
 
         drive.must(lab3, "adopt", "--undo", "-y")
         assert adopting.managers(lab3, installer) == ["theirs"] * 3
@@ -122,8 +113,6 @@ def test_attached_cluster_restored_by_a_released_version_is_recognised_and_can_g
         installers.etcdctl(lab3.nodes[0], installer, "put", "precious", "later")
         folders.run_with_confirm(lab3, "restore", "--from", "latest", program=program)
         assert values() == {"kept"}
-        tasks = [task for task in compatibility.READ_ONLY_TASKS if task != "plan"]
-        compatibility.assert_fields_remain(lab3, compatibility.documents(lab3, former, tasks))
 
         # Only the hosts' record of the restore leads from the colleague's cluster ID to the new one.
         assert colleague.inventory.read_text() != lab3.inventory.read_text()
@@ -146,7 +135,7 @@ def test_store_shared_by_a_released_version_is_fetched_and_changed_from_a_new_la
     folders.run_with_confirm(lab, "deploy", program=program)
     drive.put(lab.nodes[0], "before", "kept")
     drive.must(lab, "backup", program=program)
-    last_change = compatibility.documents(lab, former, ["status"])["status"]["last_change"]
+    last_change = compatibility.last_change(lab, former)
 
     # A copy of the folder without the certificates and the journal.
     laptop = folders.copy(lab, tmp_path / "laptop", "certs", "*.jsonl")

@@ -123,9 +123,6 @@ def test_hosts_that_a_released_version_changed_are_judged_by_their_certificates(
     drive.must(lab, "rotate-certs", "--back", "-y")
     assert (lab.state / "certs" / lab.name / ".gitignore").read_text() == "*\n"
     drive.assert_converged(old)
-    run_with_confirm(old, "rotate-certs", "--ca", "--pause-before-drop", program=old_program)
-    assert "the CAs, node certificates were" in assert_refused(lab, "store-outdated", "deploy", "-y")["error"]
-    run_with_confirm(old, "rotate-certs", "--ca")
 
 
 def test_a_signed_manifest_vouches_for_the_shared_store_but_not_to_a_new_laptop(

@@ -61,11 +61,10 @@ def test_guard_moves_to_a_command_without_a_restart_and_still_protects(lab_facto
     execute(first, LINK_LOG)
     assert drive.get(first, "precious") == "kept"
 
-    # Both versions report a unit that names another data directory.
+    # A unit that names another data directory is reported.
     execute(second, CHANGE_DATA_DIR)
-    for program in (old_program, drive.PROGRAM):
-        advice = drive.run(lab, "status", "-o", "json", program=program).json()["advice"]
-        assert f"points etcd to {DATA}/default, but its data is in {DATA}" in "\n".join(advice)
+    advice = drive.run(lab, "status", "-o", "json").json()["advice"]
+    assert f"points etcd to {DATA}/default, but its data is in {DATA}" in "\n".join(advice)
     drive.deploy(lab)
 
     # A member that has lost its data does not start.

@@ -95,30 +95,11 @@ def stub(folder: Path, name: str, text: str) -> None:
 def run_drill_script(tmp_path: Path) -> DrillResult:
     """Run the script with `bin` first in PATH."""
     (tmp_path / "x.db").write_text("a snapshot")
-    # Stand-ins for two folders of a host: where drills work now, and where our first release kept them.
-    places = {Layout.OWN: str(tmp_path / "drills"), Layout.FORMER_DRILLS: str(tmp_path / "former")}
+    places = {Layout.OWN: str(tmp_path / "drills")}
     host: Any = LocalHost(
         "n1", path=f"{tmp_path}/bin:{LocalHost.path}", rename=lambda arg: places.get(arg, arg)
     )
     return drill_on_node(host, str(tmp_path / "bin"), tmp_path / "x.db")
-
-
-def test_leftovers_of_the_first_release_are_removed_unless_symlinked(tmp_path: Path) -> None:
-    stub(tmp_path / "bin", "etcdutl", 'echo "Error: no snapshot" >&2; exit 1')
-    leftover = tmp_path / "former/drill.abcdef/held"
-    theirs = tmp_path / "theirs/drill.abcdef/held"
-    for file in (leftover, theirs):
-        file.parent.mkdir(parents=True)
-        file.touch()
-
-    with pytest.raises(Unrestorable):
-        run_drill_script(tmp_path)
-    assert not (tmp_path / "former").exists()
-
-    (tmp_path / "former").symlink_to("theirs")
-    with pytest.raises(Unrestorable):
-        run_drill_script(tmp_path)
-    assert theirs.exists()
 
 
 @pytest.mark.slow

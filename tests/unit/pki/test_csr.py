@@ -6,7 +6,6 @@ A *generation* is one saved set of certificates, and `current` links to the one 
 
 from __future__ import annotations
 
-import subprocess
 from dataclasses import replace
 
 import pytest
@@ -24,19 +23,6 @@ from .external_ca import deploy
 from .stores import NOW, contents
 
 RENEW_N1 = Due(only=["n1"], force=True)
-# A script for release 0.6.0 of this program, which keeps no requests.
-RENEW_N1_IN_0_6 = """
-import sys
-from datetime import datetime
-from pathlib import Path
-from etcdctl_remote.desired.inventory.reader import load
-from etcdctl_remote.pki.generation import Due
-from etcdctl_remote.pki.store import Store
-
-cluster = load(Path(sys.argv[1]))
-store = Store.beside(cluster)
-store.save(store.prepare(cluster, datetime.fromisoformat(sys.argv[2]), Due(only=["n1"], force=True)))
-"""
 
 
 def requests_in(store):
@@ -105,17 +91,3 @@ def test_store_without_requests_gets_them_only_with_new_certificates(store, clus
     store.save(store.prepare(cluster, NOW, RENEW_N1))
     assert set(requests_in(store)) == {f"n1/{kind.stem}.csr" for kind in Kind}
     assert not list(store.root.glob("generations/0001/*/*.csr"))
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("former", ["0.6.0"], indirect=True)
-def test_0_6_renews_a_certificate_in_a_store_with_requests(former, store, cluster):
-    """`former` is the installed release 0.6.0 of this program."""
-    nodes = ", ".join(f"{node.name}: {node.address}" for node in cluster.nodes)
-    cluster.source.write_text(f'cluster: demo\nversion: "{cluster.version}"\nnodes: {{{nodes}}}\n')
-    before = store.load()
-    subprocess.run([*former.python, "-c", RENEW_N1_IN_0_6, cluster.source, NOW.isoformat()], check=True)
-    after = store.load()
-    assert after.node_files("n1") != before.node_files("n1")
-    assert after.node_files("n2") == before.node_files("n2")
-    assert not store.prepare(cluster, NOW).unsaved_changes

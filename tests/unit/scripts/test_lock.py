@@ -39,11 +39,10 @@ def test_second_run_gets_the_name_and_pid_of_the_lock_holder(host: Programs, tmp
 
 
 @runs("lock/hold")
-def test_third_line_of_the_lock_file_is_empty_for_the_first_release(host: Programs, tmp_path: Path) -> None:
-    """Our first release reads a counter from the third line. Leftover text there, such as 089, would abort its shell."""
+def test_holder_and_process_replace_a_longer_text(host: Programs, tmp_path: Path) -> None:
     (tmp_path / "lock").write_text("ann\n" + "089" * 9 + "\n")
     with hold_lock(host, tmp_path, "bob") as process:
-        assert (tmp_path / "lock").read_text().split("\n")[:3] == ["bob", str(process.pid), ""]
+        assert (tmp_path / "lock").read_text().split("\n")[:2] == ["bob", str(process.pid)]
 
 
 @runs("lock/under")

@@ -49,13 +49,13 @@ class RestoreRun:
     peer_urls: Mapping[NodeName, tuple[Annotated[str, AfterValidator(untrusted.url)], ...]] = field(
         default_factory=dict
     )
-    """The URLs in the member list, kept because a rerun cannot ask the members for them. Our 0.4.0 ignores this key."""
-    renaming_back: bool = False  # an undo that only renames directories has begun; our 0.4.0 ignores this key
-    # The other keys are those of `RestoreNote`. Releases before 0.6.0 ignore them.
+    """The URLs in the member list, kept because a rerun cannot ask the members for them."""
+    renaming_back: bool = False  # an undo that only renames directories has begun
+    # The other keys are those of `RestoreNote`.
     serving: bool = False  # the new data is in place, and only the final steps remain
     backup: Message = ""
     next_run_began: bool = False  # a later run has begun, but has changed no data yet
-    work_left: bool = False  # releases before 0.8.0 ignore this key
+    work_left: bool = False
 
 
 @dataclass(frozen=True)

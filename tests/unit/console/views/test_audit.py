@@ -118,6 +118,7 @@ def test_single_run_shows_its_entries_and_error(journal: Path) -> None:
     entries = document["entries"]
     assert isinstance(entries, list)
     assert entries[-1] == {
+        "run": run.id,
         "at": "2026-11-21T05:12:33.000+00:00",
         "event": "end",
         "exit": 1,

@@ -183,8 +183,8 @@ def test_under_selinux_only_a_command_follows_the_link_to_the_log(marked, has_lo
     assert (process.returncode, process.stdout) == ((1, stop) if has_lost_log else (0, b""))
 
 
-def test_unit_for_selinux_keeps_the_digest_and_the_lines_that_released_versions_read():
-    # Older versions of this program read the guard's paths from the assertions. Another digest would restart etcd.
+def test_unit_for_selinux_keeps_the_digest_and_the_assertions():
+    # Another digest would restart etcd.
     pattern = "^(?:Assert|Environment=ETCDCTL_REMOTE_DIGEST=).*"
     usual = re.findall(pattern, unit(CASES["wal and metrics"], selinux=False), re.M)
     confined = re.findall(pattern, unit(CASES["wal and metrics"], selinux=True), re.M)

@@ -210,11 +210,27 @@ def test_members_with_different_data(healthy, kind):
         ("k3s", "emptied", "data-lost", "`remove-node --name n3`"),
     ],
 )
-def test_one_fault_gets_one_line_with_its_released_code(healthy, kind, fault, code, command):
+def test_one_fault_gets_one_line_with_its_code(healthy, kind, fault, code, command):
     cluster, state = healthy
     (line,) = status(cluster, with_faults(state, kind, "none", "none", fault), cert_days={}).advice
     assert line.code == code
     assert command in line
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+def test_a_fault_has_the_same_code_on_managed_and_attached_clusters(healthy, fault):
+    cluster, state = healthy
+    attached = with_faults(state, "unit", "none", "none", fault)
+    own_hosts = {
+        name: replace(host, installed=state.hosts[name].installed) for name, host in attached.hosts.items()
+    }
+
+    def codes(cluster, state):
+        return [each.advice.code for each in diagnose(cluster, state)]
+
+    assert codes(replace(cluster, managed=True), replace(attached, hosts=own_hosts)) == codes(
+        cluster, attached
+    )
 
 
 def test_an_emptied_member_is_never_started_by_hand(healthy):

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import hashlib
 import json
-import shutil
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -15,15 +14,13 @@ import pyrage
 import pytest
 
 from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.listing import read_listing, store_manifest
-from etcdctl_remote.backups.provenance import Provenance, read_provenance, sign_manifest
+from etcdctl_remote.backups.provenance import Provenance, read_provenance
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.operations.backups.fetch import Fetcher
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.journal_entries import journal_path
-from tests import released
 from tests.unit.backups import manifests
-from tests.unit.program import PROGRAM, Done, run
+from tests.unit.program import run
 
 DATA = Path(manifests.__file__).parent / "data"
 SNAPSHOT = b"x" * 512 + hashlib.sha256(b"x" * 512).digest()  # a snapshot ends with its own SHA-256
@@ -69,41 +66,3 @@ def test_unsigned_backups_are_fetched_and_marked_as_unverified(laptop: Path) -> 
 
     process = run("backup.list", "--check", folder=laptop)
     assert f"cannot verify the origin of {sealed}, {plain}\n" in process.stdout
-
-
-@pytest.fixture(scope="module")
-def former(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The sources of the last release whose backups are not signed."""
-    return released.unpack_sources("0.1.0", tmp_path_factory.mktemp("former"))
-
-
-@pytest.mark.slow
-def test_former_release_shares_certificates_but_rejects_signed_backups(laptop: Path, former: Path) -> None:
-    def run_former(*words: str) -> Done:
-        return run(*words, folder=laptop, program=PROGRAM, env={"PYTHONPATH": str(former)})
-
-    # The former release makes the store. This one adds a key, and signs a backup.
-    assert run_former("certs.init").returncode == 0
-    cluster = reader.load(laptop / "inventory.yaml")
-    store = Store.beside(cluster)
-    signer = store.ensure_backup_signer()
-    generation = store.load()
-    folder = Folder(laptop / "backups")
-    _, plain, *_ = read_listing(folder, "demo").manifests  # the newest is the encrypted one
-    store_manifest(folder, sign_manifest(plain, signer))
-    # A manifest is never changed, so the signed one is stored beside it as NAME.2.json.
-    assert (
-        f"{plain.name}.2.json: was written by a newer release of this program"
-        in run_former("backup.list").stdout
-    )
-
-    # The former release backs up and restores the store with that key.
-    recipient = (laptop / "inventory.yaml").read_text().partition("encrypt: [")[2].partition("]")[0]
-    process = run_former("certs.backup", "--out", "copy.age", "--recipient", recipient)
-    assert process.returncode == 0, process.stderr
-    shutil.rmtree(store.root)
-    process = run_former("certs.restore", "--from", "copy.age", "--identity", "identity")
-    assert process.returncode == 0, process.stderr
-    assert store.load() == generation
-    assert store.ensure_backup_signer().sign(b"x") == signer.sign(b"x")
-    assert run_former("certs.init").stdout == "nothing to do\n"
