@@ -24,7 +24,7 @@ from ...observed.diagnosis.copied_data import without_copies
 from ...observed.diagnosis.examine import examine
 from ...observed.diagnosis.next_start import NextStart
 from ...observed.diagnosis.other_clusters import inventory_cluster_id
-from ...observed.diagnosis.split import several_serve_alone, without_answers
+from ...observed.diagnosis.split import is_split_under_one_id, without_answers
 from ...observed.host.addresses import AddressFault
 from ...observed.host.owners_files import Reader
 from ...observed.member.answers import SECONDS, TIMEOUT
@@ -262,7 +262,7 @@ class Observer:
         state = without_copies(self.cluster, state)
         if len(state.cluster_ids) > 1:
             state = replace(state, inventory_cluster_id=inventory_cluster_id(state, len(self.cluster.nodes)))
-        if several_serve_alone(state):
+        if is_split_under_one_id(state):
             return without_answers(state)
         if not any(host.ids_in_log for host in state.hosts.values()):
             return state

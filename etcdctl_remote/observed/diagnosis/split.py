@@ -14,11 +14,45 @@ from itertools import combinations, permutations
 from ...values import untrusted
 from ...values.codes import Coded, code_of
 from ...values.quantities import join_words
-from ..state import ClusterState, HostState
+from ..state import ClusterState, HostState, quorum
 from .first_identity import FIRST_DATA
 
 _SPLIT = "several-clusters"
 _ALONE_CODE = "serves-alone"
+
+
+def sides_with_quorum(state: ClusterState) -> tuple[tuple[str, ...], ...]:
+    """Group the serving nodes into sides that each have a quorum of their own list. Empty unless there are several.
+
+    Cluster IDs are not compared, so the etcd of a stranger is a side too.
+    """
+    sides: list[list[HostState]] = []
+    for _, host in sorted(state.serving.items()):
+        if side := next((side for side in sides if not _serve_apart(side[0], host)), None):
+            side.append(host)
+        else:
+            sides.append([host])
+    return tuple(tuple(host.node for host in side) for side in sides) if len(sides) > 1 else ()
+
+
+def _serve_apart(one: HostState, other: HostState) -> bool:
+    return _has_quorum_outside(one, other) or _has_quorum_outside(other, one)
+
+
+def _has_quorum_outside(host: HostState, other: HostState) -> bool:
+    """Whether `other` lists neither `host` nor a majority of the voters that `host` lists.
+
+    A member change never causes that, even if it falls between the two answers: it changes only one member.
+    """
+    listed_by_other = {member.id for member in other.members or ()}
+    voters = {member.id for member in host.members or () if not member.learner}
+    return host.member_id not in listed_by_other and len(voters - listed_by_other) >= quorum(len(voters))
+
+
+def is_split_under_one_id(state: ClusterState) -> bool:
+    """Whether members serve apart, and no cluster ID tells the sides from each other. For our own clusters."""
+    ids = [state.hosts[side[0]].cluster_id for side in sides_with_quorum(state)]
+    return len(set(ids)) < len(ids) or several_serve_alone(state)
 
 
 def several_serve_alone(state: ClusterState) -> bool:

@@ -10,9 +10,22 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.console.views.reports import status_table
-from etcdctl_remote.observed.diagnosis.split import several_serve_alone, without_split
+from etcdctl_remote.observed.diagnosis.split import (
+    is_split_under_one_id,
+    several_serve_alone,
+    sides_with_quorum,
+    without_split,
+)
 from etcdctl_remote.observed.state import ClusterState
-from tests.unit.observed.host_states import IDS, member, serving_host, status_of, stopped_host
+from tests.unit.observed.host_states import (
+    IDS,
+    LIST,
+    healthy_hosts,
+    member,
+    serving_host,
+    status_of,
+    stopped_host,
+)
 
 
 def restored_alone(name, revision):
@@ -47,3 +60,36 @@ def test_a_majority_outweighs_a_lone_member_only_if_that_is_not_ahead(revision, 
     lone = replace(lone, own_members=lone.members, unit=replace(lone.unit, flags=("--initial-cluster=n1=x",)))
     others = {name: serving_host(name, leader=IDS["n2"]) for name in ("n2", "n3")}
     assert without_split(ClusterState({"n1": lone, **others})).serving.keys() == serving
+
+
+def with_n3(members, **changes):
+    return ClusterState(healthy_hosts() | {"n3": serving_host("n3", members, **changes)})
+
+
+def test_a_member_that_was_forced_into_a_new_cluster_is_a_side():
+    state = with_n3((member("n3"),), leader=IDS["n3"])
+    assert sides_with_quorum(state) == (("n1", "n2"), ("n3",))
+    assert is_split_under_one_id(state)
+
+
+def test_a_side_with_another_cluster_id_is_left_to_the_comparison_of_ids():
+    state = with_n3((member("n4"),), cluster_id=0xC2, member_id=IDS["n4"], leader=IDS["n4"])
+    assert sides_with_quorum(state) == (("n1", "n2"), ("n3",))
+    assert not is_split_under_one_id(state)
+
+
+@pytest.mark.parametrize(
+    "state",
+    [
+        pytest.param(with_n3(LIST, raft_applied=1, revision=2), id="lags"),
+        pytest.param(with_n3(None, leader=0), id="is cut off"),
+        pytest.param(with_n3(LIST, leader=IDS["n3"]), id="answers after an election"),
+        pytest.param(with_n3(LIST[1:], leader=IDS["n3"]), id="answers after the removal of the leader"),
+        pytest.param(with_n3((*LIST, member("n4"))), id="answers after an addition"),
+        pytest.param(
+            with_n3((*LIST, *(replace(LIST[0], id=id) for id in range(1, 7)))), id="lists former members"
+        ),
+    ],
+)
+def test_a_member_of_the_same_cluster_is_no_side(state):
+    assert sides_with_quorum(state) == ()
