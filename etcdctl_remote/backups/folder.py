@@ -165,8 +165,8 @@ def _bad_disk_error(target: Path) -> Failed:
 
 
 def folder_of(text: str, inventory: Path) -> Folder:
-    """Open a folder as an inventory names it: a relative one is relative to that file."""
-    return Folder(Path(os.path.normpath(inventory.absolute().parent / Path(text).expanduser())))
+    """Open a folder as an inventory names it."""
+    return Folder(backup_locations.folder_path(text, inventory))
 
 
 def local_names(cluster: ClusterSpec) -> list[str]:

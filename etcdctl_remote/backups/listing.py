@@ -16,7 +16,7 @@ from pathlib import Path
 
 from ..errors import Damaged, Failed, Problem, Refused, Unreachable
 from ..remote.fleet import Fleet
-from .manifest import MAX_MANIFEST_BYTES, PKI, STAMP, SUFFIX, Manifest, NoManifest, name_of
+from .manifest import MAX_MANIFEST_BYTES, STAMP, SUFFIX, Manifest, NoManifest, name_of
 from .provenance import Provenance
 from .store import BackupStore, at_most
 
@@ -180,12 +180,6 @@ def manifest_files(names: Collection[str], backup: str) -> tuple[str, ...]:
     """Find the manifests of one backup, whatever it is called, in the order of their numbers."""
     pattern = re.compile(f"{re.escape(backup)}{MANIFEST}")
     return tuple(sorted(filter(pattern.fullmatch, names), key=_number))
-
-
-def newest_pki(sizes: Collection[str], cluster: str) -> str:
-    """Name the newest encrypted certificates of a cluster; empty if none are there."""
-    pattern = re.compile(rf"{re.escape(cluster)}-[0-9]{{8}}T[0-9]{{6}}Z\.db{re.escape(PKI)}")
-    return max(filter(pattern.fullmatch, sizes), default="")
 
 
 def read(store: BackupStore, name: str) -> Manifest:

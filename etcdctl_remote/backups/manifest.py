@@ -23,6 +23,7 @@ from pydantic import Field, StrictBool, TypeAdapter, ValidationError, with_confi
 from ..desired.inventory.model import Version
 from ..desired.inventory.value_checks import NAME
 from ..errors import Failed
+from ..pki.copies import PKI
 from ..values.untrusted import RELEASE, SHA256, line, number
 from .agreement import Agreement, Confirmation
 from .manifest_fields import (
@@ -47,8 +48,6 @@ FORMAT = 4  # the newest format
 MAX_MANIFEST_BYTES = 1 << 20  # a real one has a few thousand
 SUFFIX = ".json"
 """Added to the name of a backup to name its manifest."""
-PKI = ".pki.age"
-"""The suffix of the encrypted certificates that go with a backup."""
 STAMP = "%Y%m%dT%H%M%SZ"
 CLOCK_TOLERANCE = timedelta(minutes=5)
 """By how much the clocks of two computers that take backups may differ."""

@@ -11,25 +11,10 @@ from dataclasses import dataclass, field, replace
 
 from ..errors import Refused
 from ..values.codes import Coded
-from .permit import ROUTINE, Permit, disturbance, risks
+from .permit import ROUTINE, Permit, intents_of, risks
 from .step import Plan, Stage, Step
-from .steps.auth import ChangeAuth
 from .steps.leadership import MoveLeader
-from .steps.recover import SnapshotFromData
-from .steps.release import AddEntries, CancelDowngrade, EnableDowngrade, RewriteMembers
-from .steps.upkeep import DisarmAlarms, ProveWrites
-
-_ON_ANY_MEMBER = (
-    AddEntries,
-    CancelDowngrade,
-    ChangeAuth,
-    DisarmAlarms,
-    EnableDowngrade,
-    ProveWrites,
-    RewriteMembers,
-    SnapshotFromData,
-)
-"""Steps that concern the whole cluster. Their host is whichever member can do them by then."""
+from .traits import OnAnyMember
 
 Action = tuple[type[Step], str]
 """A kind of step, and the node that it concerns."""
@@ -57,7 +42,7 @@ class ConfirmedPlan:
             action = _action(step)
             if self.used[action] >= confirmed_counts[action]:
                 unconfirmed[step.host] = f"{step} (once more)" if confirmed_counts[action] else str(step)
-            elif disturbance(step):
+            elif step.disturbs:
                 self.used[action] += 1
         if unconfirmed:
             raise Refused(
@@ -90,12 +75,12 @@ class ConfirmedPlan:
 
         Such a step needs no confirmation, because any member may have become the leader when its turn comes.
         """
-        disturbed = filter(None, map(disturbance, self.plan.steps))
+        disturbed = intents_of(self.plan.steps)
         return isinstance(step, MoveLeader) and any(intent.target == step.host for intent in disturbed)
 
 
 def _action(step: Step) -> Action:
-    if intent := disturbance(step):
+    if intent := step.disturbs:
         return type(step), intent.target
-    node = "" if isinstance(step, _ON_ANY_MEMBER) else step.host
+    node = "" if isinstance(step, OnAnyMember) else step.host
     return type(step), node

@@ -30,7 +30,7 @@ from ..remote.host import Host
 from ..values.codes import Coded, with_code_of
 from .events import Listener, Said, StageStarted, StepDone, StepFailed, StepStarted, Transferred, Waiting
 from .key_uploads import refuse_recorded
-from .permit import Permit, disturbance, refuse_unpermitted, stops
+from .permit import Permit, refuse_unpermitted, stops
 from .quorum_gate import Risk
 from .step import Gate, Plan, Stage, Step, Transient
 from .steps.leadership import MoveLeader
@@ -79,7 +79,7 @@ class Executor:
     """Turns a wait that timed out into an error that says why."""
     require_lock: Callable[[], None] = lambda: None
     """Raises if the lock on some host was lost: another run may be working there."""
-    disturbs: Callable[[Step], object] = disturbance
+    disturbs: Callable[[Step], object] = lambda step: step.disturbs
     """Whether a step makes earlier observations invalid."""
     interval: float = 0.1
     """Initial seconds between observations while waiting. Each costs the hosts work, so the interval grows."""

@@ -16,38 +16,16 @@ from ..values.codes import Coded, with_code_of
 from .quorum_gate import ABSENT, Act, Intent, Risk, judge, may
 from .quorum_view import QuorumView, quorum_view
 from .step import Gate, Plan, Step, Transient
-from .steps.adoption import GiveBack, TakeOver
-from .steps.leadership import MoveLeader
-from .steps.membership import MoveMember, PromoteMember, RemoveMember
-from .steps.node import RestartEtcd, StopEtcd
-from .steps.reboot import Reboot, StopForReboot
-from .steps.upkeep import Defragment
 
 
-def disturbance(step: Step) -> Intent | None:
-    """Return how a step disturbs which member; None if it disturbs none."""
-    match step:
-        case RestartEtcd() | TakeOver() | GiveBack() | StopForReboot() | Reboot():
-            return Intent(Act.RESTART, step.host)
-        case StopEtcd():
-            return Intent(Act.STOP, step.host)
-        case Defragment():
-            return Intent(Act.DEFRAGMENT, step.host)
-        case MoveLeader():
-            return Intent(Act.MOVE_LEADER, step.host)
-        case RemoveMember(target=target):
-            return Intent(Act.REMOVE, target)
-        case PromoteMember(target=target):
-            return Intent(Act.PROMOTE, target)
-        case MoveMember(target=target):  # the others cannot reach it until it restarts
-            return Intent(Act.RESTART, target)
-        case _:
-            return None
+def intents_of(steps: Iterable[Step]) -> tuple[Intent, ...]:
+    """List what these steps do to members: stop, restart, …"""
+    return tuple(step.disturbs for step in steps if step.disturbs)
 
 
 def stops(step: Step) -> bool:
     """Whether a step makes the etcd on its own host unavailable, briefly or permanently."""
-    intent = disturbance(step)
+    intent = step.disturbs
     return intent is not None and intent.act in ABSENT and intent.target == step.host
 
 
@@ -89,7 +67,7 @@ def permit(*intents: Intent, accepted: Collection[Risk] = (), also: Gate | None 
 def permit_for_steps(
     steps: Iterable[Step], *, accepted: Collection[Risk] = (), also: Gate | None = None
 ) -> Permit:
-    return permit(*filter(None, map(disturbance, steps)), accepted=accepted, also=also)
+    return permit(*intents_of(steps), accepted=accepted, also=also)
 
 
 def permit_to_stop_all(state: ClusterState) -> Permit:
@@ -178,7 +156,7 @@ def refuse_unpermitted(plan: Plan) -> None:
     """Refuse a plan in which a step disturbs a member without a `Permit` for it."""
     for stage in plan.stages:
         for step in stage.steps:
-            intent = disturbance(step)
+            intent = step.disturbs
             if intent and not (isinstance(stage.gate, Permit) and stage.gate.covers(intent)):
                 raise Refused(
                     f"{stage.title}: the plan has no safety check for '{intent.act} {intent.target}'; nothing was changed",

@@ -12,7 +12,6 @@ from ..observed.host.file_state import PathState
 from ..observed.state import HostState
 from .step import Step
 from .steps.node import InstallUnit, LoadUnit, WriteFiles, summarize_paths
-from .steps.timer import InstallTimer
 
 
 def files(desired: HostSpec, host: HostState, loads: Iterable[str] = ()) -> list[Step]:
@@ -26,7 +25,7 @@ def files(desired: HostSpec, host: HostState, loads: Iterable[str] = ()) -> list
     steps: list[Step] = [*write_steps(desired.node, host, other_files, desired.dirs, desired.links)]
     if changed_units:
         unit = changed_units[0]
-        diff = _diffs(host, changed_units)
+        diff = diffs(host, changed_units)
         steps.append(
             InstallUnit(desired.node, unit, diff, lint=not desired.has_default_unit, loads=tuple(loads))
         )
@@ -52,7 +51,7 @@ def write_steps(
     changed_files = files_to_write(files, host)
     if dirs or changed_files or links:
         paths = [spec.path for group in (changed_files, links, dirs) for spec in group]
-        diff = _diffs(host, changed_files, links, dirs)
+        diff = diffs(host, changed_files, links, dirs)
         yield WriteFiles(
             node, f"write {summarize_paths(paths)}", files=changed_files, dirs=dirs, links=links, diff=diff
         )
@@ -63,14 +62,9 @@ def files_to_write(files: Iterable[FileSpec], host: HostState) -> tuple[FileSpec
     return tuple(spec for spec in files if _file_differs(spec, host.paths.get(spec.path)))
 
 
-def timer_step(node: str, units: tuple[FileSpec, ...], host: HostState) -> InstallTimer:
-    """Return the step that writes a service and its timer, and starts the timer."""
-    return InstallTimer(node, units, _diffs(host, files_to_write(units, host)))
-
-
 def unit_step(node: str, unit: FileSpec, host: HostState) -> InstallUnit:
     """Return the step that writes a unit as it is given, and has systemd read it."""
-    return InstallUnit(node, unit, _diffs(host, [unit]))
+    return InstallUnit(node, unit, diffs(host, [unit]))
 
 
 def _dir_differs(desired: DirSpec, present: PathState | None) -> bool:
@@ -114,9 +108,10 @@ def _file_differs(desired: FileSpec, present: PathState | None) -> bool:
     )
 
 
-def _diffs(
+def diffs(
     host: HostState, files: Iterable[FileSpec], links: Iterable[LinkSpec] = (), dirs: Iterable[DirSpec] = ()
 ) -> str:
+    """Show what writing these would change on a host."""
     parts = [_file_diff(spec, host.paths.get(spec.path)) for spec in files]
     for link in links:
         present = host.paths.get(link.path)

@@ -13,6 +13,7 @@ from ..observed.state import ClusterState
 from ..remote.host import Host
 from ..values.codes import code_of
 from ..values.dangers import Danger
+from .quorum_gate import Intent
 
 Gate = Callable[[ClusterState], str | None]
 """A condition on a fresh observation: None if it holds, else the reason why it does not."""
@@ -59,6 +60,11 @@ class Step(Protocol):
 
     @property
     def host(self) -> str: ...
+
+    @property
+    def disturbs(self) -> Intent | None:
+        """What it does to which member; it then runs only behind the gate. Where this is None, a comment says why."""
+        ...
 
     @property
     def diff(self) -> str:

@@ -17,15 +17,14 @@ from ..observed.diagnosis.remedies import ERASES
 from ..observed.state import ClusterState, HostState
 from ..values.codes import Coded
 from .step import Step
-from .steps.adoption import TakeOver
-from .steps.node import InstallUnit, LoadUnit, RestartByRunner, RestartEtcd, StartEtcd
-from .steps.reboot import Reboot
+from .steps.node import RestartByRunner, RestartEtcd, StartEtcd
 from .steps.start_copy import StartCopy, copy_for
+from .traits import InstallsOurUnit, StartsOurUnit
 
 
 def hosts_to_start(steps: Iterable[Step]) -> set[str]:
     """Name the hosts on which these steps start etcd from our unit."""
-    return {step.host for step in steps if isinstance(step, StartEtcd | RestartEtcd | Reboot | TakeOver)}
+    return {step.host for step in steps if isinstance(step, StartsOurUnit)}
 
 
 def planned_copies(steps: Iterable[Step]) -> dict[str, StartCopy]:
@@ -40,7 +39,7 @@ def unsafe_start(steps: Sequence[Step], state: ClusterState) -> Refused | None:
 
     An override is a setting with which the start would change the member's identity, membership or data.
     """
-    gets_our_unit = {step.host for step in steps if isinstance(step, InstallUnit | LoadUnit | TakeOver)}
+    gets_our_unit = {step.host for step in steps if isinstance(step, InstallsOurUnit)}
     reasons = {}
     for name in sorted(hosts_to_start(steps) & state.hosts.keys()):
         overrides = state.hosts[name].overrides

@@ -145,8 +145,8 @@ def certs_restore(
 
     Example: `etcdctl-remote certs.restore --from demo-certs.tar.age`
     """
-    from ..backups.manifest import PKI
     from ..operations.certificates.restore import restore as operation
+    from ..pki.copies import PKI
     from ..pki.store import Store
     from .runner.open_session import open_offline
 

@@ -10,6 +10,7 @@ from etcdctl_remote import scripts
 from etcdctl_remote.desired.host.identity import cluster_id, member_id
 from etcdctl_remote.engine.installation.attached.access import Access
 from etcdctl_remote.engine.installation.attached.connections import AttachedConnections, AttachedMember
+from etcdctl_remote.engine.installation.attached.installation import AttachedInstallation
 from etcdctl_remote.engine.installation.attached.observer import AttachedObserver
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
 from etcdctl_remote.engine.session.local_certificates import StoreAccess
@@ -155,7 +156,13 @@ def attached_session(cluster, world):
     cluster = replace(cluster, managed=False, cluster_id=world.marker("n1", token="").cluster_id)
     fleet = Fleet({name: AttachedHost(name, world) for name in world.machines})
     return AttachedSession(
-        cluster, fleet, journal=None, ui=UserInterface(), access=StoreAccess(ignores_store=True), world=world
+        cluster,
+        fleet,
+        journal=None,
+        ui=UserInterface(),
+        access=StoreAccess(ignores_store=True),
+        make_installation=AttachedInstallation,
+        world=world,
     )
 
 

@@ -39,7 +39,8 @@ from etcdctl_remote.plan.steps.node import (
     StopEtcd,
     WriteFiles,
 )
-from etcdctl_remote.plan.steps.timer import ForgetTimer, InstallTimer, TakeBackup
+from etcdctl_remote.plan.steps.schedule import InstallTimer, TakeBackup
+from etcdctl_remote.plan.steps.timer import ForgetTimer
 from etcdctl_remote.plan.steps.trial_start import TrialStart
 from tests.simulation.execution import SimulatedFleet, SimulatedStep, simulated_plan
 from tests.simulation.machine import DATA, IDENTITY, MARKER, Machine, can_link
@@ -398,7 +399,7 @@ def run(
 ) -> None:
     """Execute a plan with the real executor, in the world."""
     from etcdctl_remote.plan.execute import Executor
-    from etcdctl_remote.plan.permit import disturbance, refuse_unpermitted
+    from etcdctl_remote.plan.permit import refuse_unpermitted
 
     def explain(state: ClusterState, reason: str) -> Problem:
         return Problem(reason)
@@ -409,7 +410,7 @@ def run(
 
     def disturbs(step: Step) -> object:
         assert isinstance(step, SimulatedStep)
-        return disturbance(step.step)
+        return step.step.disturbs
 
     time = SimulatedClock()
     executor = Executor(

@@ -23,6 +23,8 @@ class SimulatedStep:
     step: Step
     world: ClusterWorld
 
+    disturbs = None  # `run` checks the permits of the real steps
+
     @property
     def host(self) -> str:
         return self.step.host

@@ -17,8 +17,8 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.plan.steps.auth import ChangeAuth
 from etcdctl_remote.plan.steps.clients import Reload, WriteClientFiles
+from etcdctl_remote.plan.steps.schedule import TakeBackup
 from etcdctl_remote.plan.steps.sharing import ShareStore
-from etcdctl_remote.plan.steps.timer import TakeBackup
 from etcdctl_remote.remote.host import Command
 from tests.simulation.accounts import accounts_in
 from tests.simulation.cluster import ClusterWorld

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shlex
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, field
+from pathlib import Path
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 from . import value_checks
@@ -46,6 +48,11 @@ class StoreAddress:
 def is_address(text: str) -> bool:
     """Whether this is a URL rather than a folder."""
     return _SCHEME.match(text) is not None
+
+
+def folder_path(text: str, inventory: Path) -> Path:
+    """Return the folder that an inventory names: a relative one is relative to that file."""
+    return Path(os.path.normpath(inventory.absolute().parent / Path(text).expanduser()))
 
 
 def check_location(text: str) -> str:

@@ -27,9 +27,8 @@ from ...observed.state import clock
 from ...pki.profiles import Kind
 from ...plan.canary import CanaryReport, Tally
 from ...plan.events import Watched
-from ...plan.permit import disturbance
 from ...plan.step import Plan
-from ...plan.steps.reboot import Reboot
+from ...plan.traits import RebootsHost
 from ..session.session import Session
 
 PREFIX = "/etcdctl-remote/canary/"
@@ -332,7 +331,7 @@ def connect(session: Session, name: str) -> MemberApi:
 
 def disturbs(plan: Plan) -> bool:
     """Whether applications may notice a plan at all."""
-    return any(disturbance(step) for step in plan.steps)
+    return any(step.disturbs for step in plan.steps)
 
 
 @contextmanager
@@ -343,7 +342,7 @@ def with_canary(
 
     Its report goes to the screen and the journal, however the plan ends.
     """
-    reboots = any(isinstance(step, Reboot) for step in plan.steps)
+    reboots = any(isinstance(step, RebootsHost) for step in plan.steps)
     canary = Canary(session, reconnects=reboots, absent=absent)
     if not (on and session.ui.canary and disturbs(plan)):
         yield canary

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 import shlex
 from contextlib import suppress
+from itertools import filterfalse
 
-from ...backups.certificates import find_certificates
-from ...backups.open import open_backup_store
-from ...desired.inventory.backup_locations import is_address
+from ...desired.inventory.backup_locations import folder_path, is_address
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem, Refused
 from ...observed.state import ClusterState
+from ...pki.copies import newest_copy
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...plan.journal_entries import entries, journal_path, read_lines
@@ -122,10 +122,10 @@ def _restore_command(cluster: ClusterSpec) -> str:
     folder = cluster.source.absolute().parent / "certs"
     if archives := sorted(folder.glob(f"{cluster.name}-*T*Z.tar.age")):  # NAME-TIMESTAMP: the newest is last
         return f"`certs.restore --from {shlex.quote(str(archives[-1]))}`"
-    with suppress(Problem):
-        stores = [
-            open_backup_store(place, cluster.source) for place in cluster.backup.to if not is_address(place)
-        ]
-        if copy := find_certificates(stores, cluster.name):
-            return copy.command
-    return ""
+    files = {}
+    for place in filterfalse(is_address, cluster.backup.to):
+        backups = folder_path(place, cluster.source)
+        with suppress(OSError):
+            files[str(backups)] = [file.name for file in backups.iterdir()]
+    copy = newest_copy(files, cluster.name)
+    return copy.command if copy else ""

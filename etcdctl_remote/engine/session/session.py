@@ -81,6 +81,8 @@ class Session:
     guards: Guards = field(default_factory=Guards)
     make_observer: Callable[..., Observer] = _our_observer
     """Makes the observer. An attached cluster has another kind."""
+    make_installation: Callable[[Session], object] = lambda session: None
+    """Makes the `Installation` of an attached cluster: see `installation_of`."""
 
     @property
     def certs(self) -> LocalCertificates:

@@ -15,7 +15,7 @@ from functools import cached_property
 from itertools import islice
 from pathlib import Path
 
-from ...backups.certificates import Certificates, find_certificates
+from ...backups.certificates import find_certificates
 from ...backups.folder import Folder
 from ...backups.manifest import Content, Manifest, pki_of
 from ...backups.open import Ask, open_backup_file, open_backup_store, open_backup_stores
@@ -32,6 +32,7 @@ from ...engine.session.task_policy import BackupRecord
 from ...errors import Damaged, Problem, Refused, UsageError, mark_unchanged, message_without_host
 from ...etcd_files.stored_cluster import stored_cluster
 from ...pki.archive import MAX_BYTES
+from ...pki.copies import Certificates
 from ...pki.keyring import decrypt
 from ...plan.steps import snapshot
 from ...values.untrusted import URL, line

@@ -29,9 +29,9 @@ from ...errors import Failed, Refused, UsageError, message_without_host, split_a
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState, HostState
 from ...pki.store import Store
-from ...plan.reconcile import files_to_write, timer_step, write_steps
+from ...plan.reconcile import diffs, files_to_write, write_steps
 from ...plan.step import Plan, Stage, Step
-from ...plan.steps.timer import TakeBackup
+from ...plan.steps.schedule import InstallTimer, TakeBackup
 from ...values.quantities import size
 
 LATE_AFTER_INTERVALS = 2
@@ -219,7 +219,7 @@ def _install_steps(
     script, *units = schedule.files(cluster, desired, host.node)
     yield from write_steps(host.node, host, [script], [schedule.directory(cluster)])
     if files_to_write(units, host) or not report.timer_is_on:
-        yield timer_step(host.node, tuple(units), host)
+        yield InstallTimer(host.node, tuple(units), diffs(host, files_to_write(units, host)))
 
 
 def _left_out_notes(names: tuple[str, ...], state: ClusterState) -> Iterator[str]:

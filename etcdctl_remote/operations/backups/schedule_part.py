@@ -15,7 +15,7 @@ from ...engine.session.session import Session
 from ...errors import Problem
 from ...plan.step import Fact, Plan
 from ...plan.steps.node import WriteFiles
-from ...plan.steps.timer import InstallTimer, TakeBackup
+from ...plan.steps.schedule import InstallTimer, TakeBackup
 from . import schedule
 
 AFTERWARDS = Fact(

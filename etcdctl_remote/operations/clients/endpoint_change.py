@@ -29,7 +29,7 @@ from ...observed.clients.connections import read_client_addresses
 from ...observed.clients.delivered import Delivered
 from ...observed.state import ClusterState, Data
 from ...plan.events import Waiting
-from ...plan.permit import disturbance
+from ...plan.permit import intents_of
 from ...plan.step import Fact, LossNote, Plan, Stage
 from ...plan.steps.membership import MoveMember, RemoveMember
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
@@ -109,7 +109,7 @@ class EndpointChange(Part):
     def before_stage(self, session: ConfirmedSession, stage: Stage) -> None:
         """Prepare the clients for the loss of a member's endpoint, if this stage is the first that touches the member."""
         touched = {step.host for step in stage.steps if isinstance(step, InstallUnit)}
-        touched |= {intent.target for intent in map(disturbance, stage.steps) if intent}
+        touched |= {intent.target for intent in intents_of(stage.steps)}
         for name in sorted(self.losing_endpoint & touched):
             self.losing_endpoint.remove(name)
             state = observe_stable(self.session)

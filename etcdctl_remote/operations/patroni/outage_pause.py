@@ -28,12 +28,11 @@ from ...etcd_api.gateway import MemberApi
 from ...observed.clients import patroni
 from ...observed.clients.patroni import PatroniScope, Scopes
 from ...plan.events import Waiting
-from ...plan.permit import Permit, disturbance
+from ...plan.permit import Permit, intents_of
 from ...plan.quorum_gate import TEMPORARY, Act, Risk
 from ...plan.step import Fact, LossNote, Plan, Stage, Step
-from ...plan.steps.adoption import TakeOver
 from ...plan.steps.keys import write_unchanged
-from ...plan.steps.reboot import Reboot
+from ...plan.traits import RebootsHost, TakesOverMember
 from ...plan.unsafe_starts import hosts_to_start
 from .last_primary import list_names
 from .patroni import ask, require_scopes, serving_members
@@ -55,23 +54,21 @@ _NOT_PAUSED = (
 def begins_outage(stage: Stage) -> bool:
     """Whether a stage takes so many members out of service that there is no quorum."""
     accepted = isinstance(stage.gate, Permit) and Risk.OUTAGE in stage.gate.accepted
-    return accepted and any(map(disturbance, stage.steps))
+    return accepted and any(step.disturbs for step in stage.steps)
 
 
 def has_temporary_outage(plan: Plan) -> bool:
     """Whether a plan takes the quorum away and later brings it back."""
-    intents = filter(None, map(disturbance, plan.steps))  # what the steps do to members: stop, restart, …
+    intents = intents_of(plan.steps)
     restores_quorum = bool(hosts_to_start(plan.steps)) or any(intent.act in TEMPORARY for intent in intents)
     return restores_quorum and any(map(begins_outage, plan.stages))
 
 
 def _stops_3_4(session: Session, step: Step) -> bool:
     """Whether a step ends the process of a member that runs etcd 3.4."""
-    if isinstance(
-        step, TakeOver
-    ):  # `adopt` has not seen the member through this session, but keeps its version
+    if isinstance(step, TakesOverMember):  # it keeps its version
         return session.cluster.version.minor_version == "3.4"
-    intent = disturbance(step)
+    intent = step.disturbs
     if intent is None or intent.act not in (Act.RESTART, Act.STOP, Act.REMOVE):
         return False
     status = session.observer.last_seen.endpoints.get(intent.target)
@@ -97,15 +94,15 @@ class PlannedOutage:
 
     def forecast(self, plan: Plan) -> Plan:
         """Decide whether the plan needs a pause, and return the notes that say so."""
-        # `adopt` (`TakeOver`) has not seen the members through this session, but it is refused unless they serve.
-        is_up = serving_members(self.session) or any(isinstance(step, TakeOver) for step in plan.steps)
+        adopts = any(isinstance(step, TakesOverMember) for step in plan.steps)
+        is_up = serving_members(self.session) or adopts  # `adopt` is refused unless the members serve
         if not (is_up and _interrupts_patroni(self.session, plan)):
             return Plan("")
         names = ["a Patroni that uses this cluster"]
         with suppress(Failed):  # `adopt` has no certificates yet
             scopes = require_scopes(self.session, again=False)
             names = [str(scope) for scope in scopes.values() if _needs_pause(scope)]
-        if any(isinstance(step, Reboot) for step in plan.steps):
+        if any(isinstance(step, RebootsHost) for step in plan.steps):
             self.notes = tuple(LossNote(f"{name} {_NOT_PAUSED}") for name in names)
         else:
             self.notes = tuple(Fact(f"{name} {_PAUSED}") for name in names)

@@ -6,10 +6,10 @@ from ...engine.change import ChangeRun, Part
 from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed, Problem
 from ...plan.step import Plan, Stage
-from ...plan.steps.adoption import EndRecord
 from ...plan.steps.auth import ChangeAuth
 from ...plan.steps.edit_snapshot import EditSnapshot
 from ...plan.steps.restore import replaces_data
+from ...plan.traits import GivesUpHost
 from .outage_pause import PlannedOutage
 from .resume import MAY_BE_PAUSED, resume, resume_led, with_resume_notes
 
@@ -70,7 +70,8 @@ class PatroniPart(Part):
 
 def _deletes_our_user(plan: Plan) -> bool:
     """Whether a plan undoes an adoption with auth. Its restarts come first, and a pause must end before our user goes."""
-    return {EndRecord, ChangeAuth} <= set(map(type, plan.steps))
+    gives_up_hosts = any(isinstance(step, GivesUpHost) for step in plan.steps)
+    return gives_up_hosts and any(isinstance(step, ChangeAuth) for step in plan.steps)
 
 
 def _lacks_client_host(session: Session) -> bool:

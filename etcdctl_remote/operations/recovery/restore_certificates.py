@@ -9,12 +9,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import UTC, datetime
 
-from ...backups.certificates import Certificates, find_certificates
+from ...backups.certificates import find_certificates
 from ...desired.inventory.abilities import has_store
 from ...desired.inventory.model import CaKeySpec, ClusterSpec
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
 from ...errors import Refused
+from ...pki.copies import Certificates
 from ...pki.keyring import Keyring
 from ...pki.store import Store
 from ...plan.step import Plan

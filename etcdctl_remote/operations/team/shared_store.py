@@ -23,7 +23,6 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from ...backups import spool
-from ...backups.certificates import Certificates
 from ...backups.folder import Folder
 from ...backups.manifest import STAMP
 from ...backups.open import open_backup_store
@@ -38,6 +37,7 @@ from ...errors import Failed, Problem, Refused, UsageError, mark_unchanged
 from ...local import disk
 from ...observed.host.change_record import Record, SharedCopy
 from ...pki import archive, history
+from ...pki.copies import Certificates
 from ...pki.history import Stamp
 from ...pki.keyring import decrypt, encrypt
 from ...pki.store import Store

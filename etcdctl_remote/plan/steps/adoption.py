@@ -11,7 +11,9 @@ from ... import scripts
 from ...desired.layout import Layout
 from ...errors import CommandFailed
 from ...remote.host import Command, Host
+from ..quorum_gate import Act, Intent
 from ..step import Progress
+from ..traits import GivesUpHost, TakesOverMember
 from .install import FORBIDDEN, advise_allowing
 
 
@@ -24,6 +26,8 @@ class BeginRecord:
     obsolete: tuple[str, ...]  # the files that only the old unit needs
     programs: tuple[str, ...]
     diff: str = ""
+
+    disturbs = None  # copies into a directory of its own
 
     def __str__(self) -> str:
         return f"keep what `adopt --undo` needs in {Layout.ADOPTION}"
@@ -39,6 +43,8 @@ class SecureReleases:
 
     host: str
     diff: str = ""
+
+    disturbs = None  # the running etcd writes nothing there
 
     def __str__(self) -> str:
         return f"give {Layout.RELEASES} to root, with mode 0755; the files in it stay as they are"
@@ -56,6 +62,8 @@ class LinkLog:
     host: str
     wal: str  # DIR: the old unit's `wal-dir`
     diff: str = ""
+
+    disturbs = None  # etcd ignores the link
 
     def __str__(self) -> str:
         return f"link {self.wal}/wal to {self.wal}, where the log stays"
@@ -76,6 +84,8 @@ class CopyRelease:
     etcdutl: str
     diff: str = ""
 
+    disturbs = None  # into a directory of its own
+
     def __str__(self) -> str:
         return f"copy the running etcd {self.version} and its tools to {Layout.release(self.version)}"
 
@@ -90,12 +100,16 @@ class CopyRelease:
 
 
 @dataclass(frozen=True)
-class TakeOver:
+class TakeOver(TakesOverMember):
     """Replace the old unit with this program's unit, and restart the member. The stage's gate must be a `Permit`."""
 
     host: str
     unit: str  # the old unit's name
     diff: str = ""
+
+    @property
+    def disturbs(self) -> Intent:
+        return Intent(Act.RESTART, self.host)
 
     def __str__(self) -> str:
         return f"move the old {self.unit} aside, and restart etcd from our unit"
@@ -112,6 +126,8 @@ class ReplaceOldUnit:
     host: str
     unit: str
     diff: str = ""
+
+    disturbs = None  # planned only after the stop of the host's member
 
     def __str__(self) -> str:
         return f"move the old {self.unit} aside, and put our unit in its place"
@@ -131,6 +147,8 @@ class RetireUnit:
     stamp: str  # the time, as the suffix of the new names
     diff: str = ""
 
+    disturbs = None  # its etcd is stopped, and no member of ours
+
     def __str__(self) -> str:
         files = ", ".join(self.files)
         return f"disable {self.unit}, and rename to NAME.{self.stamp} (unless a package owns it): {files}"
@@ -149,6 +167,10 @@ class GiveBack:
     unit: str
     diff: str = ""
 
+    @property
+    def disturbs(self) -> Intent:
+        return Intent(Act.RESTART, self.host)
+
     def __str__(self) -> str:
         return f"put the old {self.unit} back, and restart etcd from it"
 
@@ -165,6 +187,8 @@ class RestorePrograms:
     programs: tuple[str, ...]
     diff: str = ""
 
+    disturbs = None  # a running process keeps its old program
+
     def __str__(self) -> str:
         return f"put the old programs back into {self.programs[0].rpartition('/')[0]}"
 
@@ -174,12 +198,14 @@ class RestorePrograms:
 
 
 @dataclass(frozen=True)
-class EndRecord:
+class EndRecord(GivesUpHost):
     """Undo `SecureReleases`, `LinkLog` and `BeginRecord`."""
 
     host: str
     wal: str
     diff: str = ""
+
+    disturbs = None  # planned after all members are given back
 
     def __str__(self) -> str:
         return f"leave {' and '.join(filter(None, (Layout.RELEASES, self.wal)))} as before, and remove {Layout.ADOPTION}"

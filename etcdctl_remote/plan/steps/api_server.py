@@ -23,6 +23,8 @@ class StopApiServer:
     host: str
     diff: str = ""
 
+    disturbs = None  # is about a client
+
     def __str__(self) -> str:
         return f"stop the API server, by moving its manifest to {API_SERVER.stopped_manifest}"
 
@@ -38,6 +40,8 @@ class StartApiServer:
 
     host: str
     diff: str = ""
+
+    disturbs = None  # is about a client
 
     def __str__(self) -> str:
         return "start the API server"

@@ -11,6 +11,7 @@ from ...errors import Failed, error_text
 from ...etcd_api.gateway import ERRORS, MemberApi
 from ...remote.host import Host
 from ..step import Progress
+from ..traits import OnAnyMember
 
 Request = tuple[str, Mapping[str, object]]
 """A path below /v3/auth/, and its body."""
@@ -19,7 +20,7 @@ _ALREADY_DONE = re.compile("already exists|not granted")
 
 
 @dataclass(frozen=True)
-class ChangeAuth:
+class ChangeAuth(OnAnyMember):
     """Send requests to the member on a host, from this computer: no password reaches a shell."""
 
     host: str
@@ -27,6 +28,8 @@ class ChangeAuth:
     requests: tuple[Request, ...]
     connect: Callable[[], MemberApi] = field(repr=False, compare=False)
     diff: str = ""
+
+    disturbs = None  # changes users and roles, which no member needs
 
     def __str__(self) -> str:
         return self.title

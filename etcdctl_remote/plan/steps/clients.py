@@ -33,6 +33,8 @@ class WriteClientFiles(WriteFiles):
 
     to: str = field(kw_only=True)  # the client's directory on the host
 
+    disturbs = None  # is about a client
+
     def run(self, host: Host, progress: Progress) -> None:
         write(host, self.files, self.dirs, self.links, by=Command(scripts.load("clients/write"), (self.to,)))
 
@@ -47,6 +49,8 @@ class WriteFolder:
     files: ClientFiles = field(repr=False)
     links: tuple[str, ...]
     diff: str = ""
+
+    disturbs = None  # is about a client
 
     def __str__(self) -> str:
         return self.title
@@ -80,6 +84,8 @@ class Reload:
     files: str
     """The name of the set of files that the client uses afterwards."""
     diff: str = ""
+
+    disturbs = None  # is about a client
 
     def __str__(self) -> str:
         reload = self.client.reload

@@ -37,6 +37,8 @@ class MoveAside:
     holds: Holds = "member"
     diff: str = ""
 
+    disturbs = None  # planned only after the stop of the host's member
+
     def __str__(self) -> str:
         if self.within:
             return f"move {self.path}/{self.holds} aside to {self.path}/{ASIDE}.{self.stamp}"
@@ -64,6 +66,8 @@ class DeleteData:
     holds: Holds = "member"
     diff: str = ""
 
+    disturbs = None  # planned only after the stop of the host's member
+
     def __str__(self) -> str:
         return self.title
 
@@ -80,6 +84,8 @@ class MoveBack:
     stamp: str
     diff: str = ""
 
+    disturbs = None  # checks that no etcd runs
+
     def __str__(self) -> str:
         return f"move the data of {self.stamp} back to {self.path}"
 
@@ -95,6 +101,8 @@ class SetAside:
     data: str
     wal: str = ""
     diff: str = ""
+
+    disturbs = None  # checks that no etcd has the data open
 
     def __str__(self) -> str:
         return f"move aside what an unfinished first start left in {self.data}, unless its log has records"

@@ -40,6 +40,8 @@ class EditSnapshot:
     """An etcd user and password to put into the snapshot, with the role root."""
     diff: str = ""
 
+    disturbs = None  # starts a temporary etcd, in its own directory and on sockets there
+
     def __str__(self) -> str:
         return self.title
 

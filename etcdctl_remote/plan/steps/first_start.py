@@ -31,6 +31,8 @@ class ReceiveData:
     """etcd, and the flags that say who the member is and how it reaches its peers."""
     diff: str = ""
 
+    disturbs = None  # runs a learner, beside the data
+
     def __str__(self) -> str:
         return f"run a temporary etcd as the learner, until it has the data in {self.data}/{PREPARED}"
 
@@ -45,6 +47,8 @@ class ReceiveData:
 @dataclass(frozen=True)
 class UseReceivedData(SwapData):
     """Move the member's old data aside, and put the data from `ReceiveData` in its place."""
+
+    disturbs = None  # checks that no etcd has the data open
 
     def __str__(self) -> str:
         data = self.places.data

@@ -49,6 +49,8 @@ class InstallRelease:
     diff: str = ""
     releases: str = Layout.RELEASES
 
+    disturbs = None  # into a directory of its own
+
     def __str__(self) -> str:
         source = f", downloaded by the host from {self.origin.url} if it can" if self.origin else ""
         return f"install etcd {self.version} into {Layout.release(self.version, self.releases)}{source}"
@@ -123,6 +125,8 @@ class UnpackPackage:
     version: str
     build: str  # the version of the distribution's package
     diff: str = ""
+
+    disturbs = None  # a running process keeps its old program
 
     def __str__(self) -> str:
         return f"unpack the distribution's etcd {self.build} into {Layout.release(self.version)}"

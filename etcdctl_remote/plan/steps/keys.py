@@ -54,6 +54,8 @@ class WriteKeys:
     """Seconds to wait first."""
     results: WriteResults = field(default_factory=WriteResults, repr=False, compare=False)
 
+    disturbs = None  # writes as a client does
+
     @property
     def keys(self) -> tuple[KeyValue, ...]:
         return tuple(pair for batch in self.batches for pair in batch)

@@ -10,6 +10,7 @@ from ...observed.host.unit_state import Client
 from ...observed.state import ClusterState
 from ...remote.host import Host
 from ...values import untrusted
+from ..quorum_gate import Act, Intent
 from ..requests.choice import member_api
 from ..requests.interface import LEADERLESS, STILL_LEADER
 from ..step import Progress
@@ -29,6 +30,10 @@ class MoveLeader:
     stops: bool = True
     """Whether this member stops next. Then etcd transfers leadership even if we may not ask for it."""
     diff: str = ""
+
+    @property
+    def disturbs(self) -> Intent:
+        return Intent(Act.MOVE_LEADER, self.host)
 
     def __str__(self) -> str:
         return f"transfer leadership to {self.to}, if {self.host} is the leader"

@@ -17,6 +17,7 @@ from ...observed.member import etcdctl as answers
 from ...observed.member.member_state import Member
 from ...remote import files
 from ...remote.host import Command, Host
+from ..quorum_gate import Act, Intent
 from ..requests.by_etcdctl import ByEtcdctl
 from ..requests.choice import member_api
 from ..requests.interface import BEHIND, UNHEALTHY
@@ -32,6 +33,8 @@ class AddLearner:
     peer_urls: tuple[str, ...]
     client: Client
     diff: str = ""
+
+    disturbs = None  # a learner has no vote
 
     def __str__(self) -> str:
         return f"add {self.target} ({' '.join(self.peer_urls)}) to the member list as a learner"
@@ -77,6 +80,8 @@ class JoinAsLearner:
     """Whether it is already in the member list, perhaps as a voter."""
     diff: str = ""
 
+    disturbs = None  # a learner has no vote, so the quorum stays what it was
+
     def __str__(self) -> str:
         if self.listed:
             return f"record the member id of {self.host} ({self.peer_url})"
@@ -115,6 +120,10 @@ class PromoteMember:
     client: Client
     diff: str = ""
 
+    @property
+    def disturbs(self) -> Intent:
+        return Intent(Act.PROMOTE, self.target)
+
     def __str__(self) -> str:
         return f"promote {self.target} to a voter"
 
@@ -148,6 +157,10 @@ class RemoveMember:
     client: Client
     diff: str = ""
 
+    @property
+    def disturbs(self) -> Intent:
+        return Intent(Act.REMOVE, self.target)
+
     def __str__(self) -> str:
         id_suffix = "" if self.target == f"{self.member_id:x}" else f" ({self.member_id:x})"
         return f"remove {self.target}{id_suffix} from the member list"
@@ -180,6 +193,10 @@ class MoveMember:
     peer_url: str
     etcdctl: tuple[str, ...]
     diff: str = ""
+
+    @property
+    def disturbs(self) -> Intent:
+        return Intent(Act.RESTART, self.target)  # the others cannot reach it until it restarts
 
     def __str__(self) -> str:
         return f"change the peer URL of {self.target} ({self.member_id:x}) to {self.peer_url}"

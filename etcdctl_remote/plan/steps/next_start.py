@@ -58,6 +58,8 @@ class TryNextStart:
     """Whether systemd will load the unit's edited files before the member starts."""
     diff: str = ""
 
+    disturbs = None  # in a unit, a directory and a network of its own
+
     def __str__(self) -> str:
         return f"check that etcd accepts the settings of {self.unit}"
 

@@ -15,7 +15,9 @@ from ...errors import CommandFailed
 from ...remote import files, units
 from ...remote.host import Command, Host
 from ...remote.runners import OUR_UNIT, Stoppable
+from ..quorum_gate import Act, Intent
 from ..step import Progress
+from ..traits import InstallsOurUnit, StartsOurUnit
 
 if TYPE_CHECKING:
     from ...pki.authority import Credential
@@ -33,6 +35,8 @@ class CreateUser:
     user: str
     home: str
     diff: str = ""
+
+    disturbs = None  # creates a system user before etcd is installed
 
     def __str__(self) -> str:
         return f"create system user {self.user}"
@@ -52,6 +56,8 @@ class WriteFiles:
     links: tuple[LinkSpec, ...] = ()
     diff: str = ""
 
+    disturbs = None  # a running etcd has already read them
+
     def __str__(self) -> str:
         return self.title
 
@@ -60,7 +66,7 @@ class WriteFiles:
 
 
 @dataclass(frozen=True)
-class InstallUnit:
+class InstallUnit(InstallsOurUnit):
     """Lint the rendered unit on its host, write it, and have systemd read it."""
 
     host: str
@@ -70,6 +76,8 @@ class InstallUnit:
     """False for a unit that has only our defaults."""
     loads: tuple[str, ...] = ()
     """Other changes that etcd loads at its next start, such as a new version. The diff shows them only as a digest."""
+
+    disturbs = None  # systemd reads the unit, but restarts nothing
 
     def __str__(self) -> str:
         return f"write {self.unit.path}"
@@ -87,11 +95,13 @@ def write_units(host: Host, specs: Sequence[FileSpec], by: Command) -> None:
 
 
 @dataclass(frozen=True)
-class LoadUnit:
+class LoadUnit(InstallsOurUnit):
     """Have systemd load the unit and enable it at boot. An interrupted run may have left that undone."""
 
     host: str
     diff: str = ""
+
+    disturbs = None  # systemd reads the unit, but restarts nothing
 
     def __str__(self) -> str:
         return "load and enable etcd.service"
@@ -101,7 +111,7 @@ class LoadUnit:
 
 
 @dataclass(frozen=True)
-class StartEtcd:
+class StartEtcd(StartsOurUnit):
     """Start etcd without waiting: etcd is ready only once there is a quorum."""
 
     host: str
@@ -120,6 +130,8 @@ class StartEtcd:
     runner: Stoppable = OUR_UNIT  # what starts and stops the member, such as a unit or a static pod
     copy: StartCopy | None = None  # a copy of the data to make first, if the start may erase the data
 
+    disturbs = None  # restarts only what systemd is about to start again: there is no process
+
     def __str__(self) -> str:
         start = f"start etcd{_reload_remark(self.runner)}"
         return f"{self.copy}, and {start}" if self.copy else start
@@ -137,11 +149,15 @@ class StartEtcd:
 
 
 @dataclass(frozen=True)
-class RestartEtcd:
+class RestartEtcd(StartsOurUnit):
     """Restart etcd without waiting for readiness. The stage's gate must be a `Permit`."""
 
     host: str
     diff: str = ""
+
+    @property
+    def disturbs(self) -> Intent:
+        return Intent(Act.RESTART, self.host)
 
     def __str__(self) -> str:
         return "restart etcd"
@@ -203,6 +219,10 @@ class StopEtcd:
     its exit by 7 s more. As after a power loss, all that it has acknowledged is in its log."""
     runner: Stoppable = OUR_UNIT
 
+    @property
+    def disturbs(self) -> Intent:
+        return Intent(Act.STOP, self.host)
+
     def __str__(self) -> str:
         return "stop etcd"
 
@@ -227,6 +247,8 @@ class Remove:
     """The directory with one subdirectory for each set of certificates. Only those subdirectories are removed."""
     diff: str = ""
 
+    disturbs = None  # planned only after the stop of the member that uses the files
+
     def __str__(self) -> str:
         return self.title
 
@@ -241,6 +263,8 @@ class ForgetUnit:
 
     host: str
     diff: str = ""
+
+    disturbs = None  # a running process does not need its unit file
 
     def __str__(self) -> str:
         return f"disable and remove {Layout.UNIT}"

@@ -21,7 +21,9 @@ from ...errors import (
 from ...observed.host.boot import read_boot
 from ...remote.host import Command, Host
 from ...values import untrusted
+from ..quorum_gate import Act, Intent
 from ..step import Progress
+from ..traits import RebootsHost
 
 PAUSE = 2.0
 """Seconds between two attempts to reach a host that reboots."""
@@ -33,6 +35,10 @@ class StopForReboot:
 
     host: str
     diff: str = ""
+
+    @property
+    def disturbs(self) -> Intent:
+        return Intent(Act.RESTART, self.host)
 
     def __str__(self) -> str:
         return "stop etcd"
@@ -55,6 +61,8 @@ class RunCommand:
     """The command. It may hold a password, so it is kept in `diff`, which unlike the title never reaches the journal."""
     tell: Callable[[str], None] = field(repr=False, compare=False)
 
+    disturbs = None  # planned only after the stop of the host's member
+
     def __str__(self) -> str:
         return "run your command"
 
@@ -71,7 +79,7 @@ class RunCommand:
 
 
 @dataclass(frozen=True)
-class Reboot:
+class Reboot(RebootsHost):
     """Reboot a host, wait until it has another boot id, and take its lock again. The stage's gate must be a `Permit`."""
 
     host: str
@@ -81,6 +89,10 @@ class Reboot:
     needed: Callable[[], bool] | None = field(default=None, repr=False, compare=False)
     """Asks whether the host needs a reboot. It must cache the answer: if asking outlasts the gate, the step runs again."""
     diff: str = ""
+
+    @property
+    def disturbs(self) -> Intent:
+        return Intent(Act.RESTART, self.host)
 
     def __str__(self) -> str:
         return "reboot if the system asks for it" if self.needed else "reboot"

@@ -14,6 +14,7 @@ from ...observed.diagnosis.log_patterns import DAMAGED
 from ...pki.temporary_root import temporary_root
 from ...remote.host import Command, Host
 from ..step import Progress, adding_up
+from ..traits import OnAnyMember
 from .restore import PREPARED
 from .snapshot import Incomplete, receive_snapshot
 
@@ -26,7 +27,7 @@ class Unreadable(Failed):
 
 
 @dataclass(frozen=True)
-class SnapshotFromData:
+class SnapshotFromData(OnAnyMember):
     """Copy a member's data, mark the copy's whole log as committed, start a lone etcd on it, and download a snapshot."""
 
     host: str
@@ -39,6 +40,8 @@ class SnapshotFromData:
     diff: str = ""
     copy: str = f"{PREPARED}.new"
     """Where the copy is made, below the data directory."""
+
+    disturbs = None  # starts a copy, in its own directory and on sockets there
 
     def __str__(self) -> str:
         return f"copy {self.data}/member, start a temporary etcd on the copy, and save a snapshot of it"

@@ -8,6 +8,7 @@ from ... import scripts
 from ...errors import CommandFailed, Refused
 from ...remote.host import Command, Host
 from ..step import Progress
+from ..traits import OnAnyMember
 from .membership import read_member_list
 from .snapshot import main_error_line
 
@@ -32,6 +33,8 @@ class CheckV2Store:
     wal: str = ""
     diff: str = ""
 
+    disturbs = None  # reads
+
     def __str__(self) -> str:
         return "check for v2 API data, which etcd 3.6 no longer supports"
 
@@ -50,7 +53,7 @@ class CheckV2Store:
 
 
 @dataclass(frozen=True)
-class EnableDowngrade:
+class EnableDowngrade(OnAnyMember):
     """Enable a downgrade to a minor version. The cluster changes its storage format, and accepts older binaries."""
 
     host: str
@@ -58,6 +61,8 @@ class EnableDowngrade:
     etcdctl: tuple[str, ...]
     title: str = ""
     diff: str = ""
+
+    disturbs = None  # tells etcd which version to accept; no member restarts
 
     def __str__(self) -> str:
         return self.title or f"enable the downgrade to {self.line}"
@@ -68,13 +73,15 @@ class EnableDowngrade:
 
 
 @dataclass(frozen=True)
-class CancelDowngrade:
+class CancelDowngrade(OnAnyMember):
     """Cancel an enabled downgrade; do nothing if there is none."""
 
     host: str
     etcdctl: tuple[str, ...]
     title: str = ""
     diff: str = ""
+
+    disturbs = None  # tells etcd which version to accept; no member restarts
 
     def __str__(self) -> str:
         return self.title or "cancel the downgrade in progress"
@@ -84,7 +91,7 @@ class CancelDowngrade:
 
 
 @dataclass(frozen=True)
-class RewriteMembers:
+class RewriteMembers(OnAnyMember):
     """Have every member rewrite the member list in its database. The list does not change, and no member restarts.
 
     3.6 starts from that stored list. Before 3.5.20, a promoted learner stayed a learner there. A member with a newer
@@ -95,6 +102,8 @@ class RewriteMembers:
     host: str
     etcdctl: tuple[str, ...]
     diff: str = ""
+
+    disturbs = None  # says what every member knows already
 
     def __str__(self) -> str:
         return "refresh the member list in every member's database: etcd 3.6 reads it from there"
@@ -109,13 +118,15 @@ class RewriteMembers:
 
 
 @dataclass(frozen=True)
-class AddEntries:
+class AddEntries(OnAnyMember):
     """Add raft entries that change nothing, so that members whose `snapshot-count` is below `count` write a snapshot."""
 
     host: str
     count: int
     etcdctl: tuple[str, ...]
     diff: str = ""
+
+    disturbs = None  # changes no key
 
     def __str__(self) -> str:
         return f"add {self.count} entries that change nothing to etcd's log"
@@ -133,6 +144,8 @@ class AwaitSnapshot:
     data: str
     beyond: int
     diff: str = ""
+
+    disturbs = None  # reads
 
     def __str__(self) -> str:
         return f"wait until it has written a snapshot beyond index {self.beyond}"

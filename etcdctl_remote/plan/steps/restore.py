@@ -57,6 +57,8 @@ class PrepareData:
     """etcd's restore tool and its flags, without those for directories. They may include our own flag `RAISE`."""
     diff: str = ""
 
+    disturbs = None  # beside the data, which nobody touches
+
     def __str__(self) -> str:
         return f"restore the snapshot into {self.data}/{PREPARED}, next to the existing data"
 
@@ -125,6 +127,8 @@ class SwapData:
     """The content of the restored member's identity file."""
     diff: str = ""
 
+    disturbs = None  # checks that no etcd has the data open
+
     def __str__(self) -> str:
         data = self.places.data
         stamp = self.places.old_data_stamp
@@ -142,6 +146,8 @@ class PutBack:
     host: str
     places: Places
     diff: str = ""
+
+    disturbs = None  # checks that no etcd has the data open
 
     def __str__(self) -> str:
         return f"put {self.places.data}/{ASIDE}.{self.places.old_data_stamp} back in its place"

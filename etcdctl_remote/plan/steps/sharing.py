@@ -18,6 +18,8 @@ class ShareStore:
     share: Callable[[], object] = field(repr=False, compare=False)
     diff: str = ""
 
+    disturbs = None  # is about the certificate store
+
     def __str__(self) -> str:
         return f"give the CA keys and all other secrets of the store to the key {self.recipient}"
 

@@ -105,6 +105,8 @@ class TrialStart:
     """Whether etcd.service and its drop-ins are still another installation's."""
     diff: str = ""
 
+    disturbs = None  # in a unit, a directory and on ports of its own
+
     def __str__(self) -> str:
         return f"check that etcd {self.version} accepts its settings"
 

@@ -14,9 +14,11 @@ from ...observed.host.unit_state import Client
 from ...observed.member.member_state import CORRUPT
 from ...remote.host import Command, Host
 from ...values.quantities import seconds, size
+from ..quorum_gate import Act, Intent
 from ..requests.choice import member_api
 from ..requests.interface import EXIT_ALARM_ACTIVE
 from ..step import Progress
+from ..traits import OnAnyMember
 
 LOG = 64 << 20
 """Bytes that etcd allocates for its next log file. This much must stay free beside a copy of the database."""
@@ -30,6 +32,8 @@ class RemoveCopies:
     data: str
     left: int  # the size of those copies, in bytes
     diff: str = ""
+
+    disturbs = None  # of files that no process has open
 
     def __str__(self) -> str:
         return f"remove the files left by an interrupted defragmentation ({size(self.left)})"
@@ -56,6 +60,10 @@ class Defragment:
     sync: bool = False
     """Whether the step must sync the directory, because this etcd renames the new file into place without doing so."""
     diff: str = ""
+
+    @property
+    def disturbs(self) -> Intent:
+        return Intent(Act.DEFRAGMENT, self.host)
 
     def __str__(self) -> str:
         free = 100 * (self.size - self.used) // max(self.size, 1)
@@ -87,6 +95,8 @@ class Compact:
     revision: int
     diff: str = ""
 
+    disturbs = None  # history only; members serve meanwhile
+
     def __str__(self) -> str:
         return f"discard history before revision {self.revision}, and wait until it is removed"
 
@@ -95,7 +105,7 @@ class Compact:
 
 
 @dataclass(frozen=True)
-class DisarmAlarms:
+class DisarmAlarms(OnAnyMember):
     """Disarm all alarms; etcdctl cannot disarm just one."""
 
     host: str
@@ -103,6 +113,8 @@ class DisarmAlarms:
     agreed: bool = False
     """Whether the members were seen to hold the same data. If not, a CORRUPT alarm is never disarmed."""
     diff: str = ""
+
+    disturbs = None  # lets writes in again
 
     def __str__(self) -> str:
         return "disarm the alarms"
@@ -137,6 +149,8 @@ class RaiseCorruptAlarm:
     connect: Callable[[], MemberApi]
     diff: str = ""
 
+    disturbs = None  # there is an alarm already
+
     def __str__(self) -> str:
         return f"raise the alarm {CORRUPT} for {self.target}, whose data differs"
 
@@ -153,12 +167,14 @@ class RaiseCorruptAlarm:
 
 
 @dataclass(frozen=True)
-class ProveWrites:
+class ProveWrites(OnAnyMember):
     """Check that a member accepts writes, with a transaction that etcd checks but never applies."""
 
     host: str
     client: Client
     diff: str = ""
+
+    disturbs = None  # writes nothing
 
     def __str__(self) -> str:
         return "check that it accepts writes"

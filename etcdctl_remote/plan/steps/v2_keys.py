@@ -27,6 +27,8 @@ class RemoveV2Keys:
     keys: tuple[V2Key, ...] = field(default=(), repr=False)
     diff: str = ""
 
+    disturbs = None  # removes keys, as a client would
+
     def __str__(self) -> str:
         return f"save the keys of the v2 API to {self.into}, and remove them"
 

@@ -54,10 +54,17 @@ def _prepare_attached(session: Session, policy: TaskPolicy) -> Iterator[Session]
     from ...engine.installation.attached.session import find_attached
 
     _keep_secrets_out_of_git(session, policy)
+    session = replace(session, make_installation=_attached_installation)
     session = find_attached(session, for_change=policy.mode == "change")
     locking = _hold_lock(session, policy) if policy.mode == "change" else nullcontext(session)
     with locking as ready:
         yield ready
+
+
+def _attached_installation(session: Session) -> object:
+    from ...engine.installation.attached.installation import AttachedInstallation
+
+    return AttachedInstallation(session)
 
 
 @contextmanager

@@ -10,7 +10,6 @@ from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.plan.events import Event, StepDone, StepFailed, StepStarted
 from etcdctl_remote.plan.execute import Executor
-from etcdctl_remote.plan.permit import disturbance
 from etcdctl_remote.plan.step import Gate, Plan, Progress, Stage, Step
 from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.plan.clusters import Voter, cluster_state
@@ -31,6 +30,8 @@ class FunctionStep:
     work: Work = do_nothing
     diff: str = ""
     said: str | None = None  # the remark that the step returns
+
+    disturbs = None
 
     def __str__(self) -> str:
         return self.title
@@ -108,7 +109,7 @@ class ExecutorHarness:
         *stages: Stage,
         hosts: Sequence[str] = ("n1", "n2", "n3"),
         seen: ClusterState | None = None,
-        disturbs: Callable[[Step], object] = disturbance,
+        disturbs: Callable[[Step], object] = lambda step: step.disturbs,
     ) -> None:
         fleet = Fleet({name: NamedHost(name) for name in hosts})  # type: ignore[misc]
         executor = Executor(

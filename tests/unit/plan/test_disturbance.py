@@ -1,6 +1,6 @@
 """Only gated steps may stop, restart, remove, promote, defragment or move a member, or transfer its leadership.
 
-The tests search the source and its scripts for such commands, and compare what they find with the lists below.
+The tests search the source and its scripts for such commands, and compare what they find with what the steps declare.
 
 A step is *gated* if the executor runs it only after the safety check, the gate.
 """
@@ -17,70 +17,8 @@ from pathlib import Path
 from typing import Any
 
 import etcdctl_remote
-import etcdctl_remote.plan as plan
 from etcdctl_remote import scripts
-from etcdctl_remote.plan.permit import disturbance
 from tests.unit.syntax import tree_of
-
-HARMLESS = {
-    "RaiseCorruptAlarm": "there is an alarm already",
-    "AwaitSnapshot": "reads",
-    "BeginRecord": "copies into a directory of its own",
-    "CopyRelease": "into a directory of its own",
-    "RestorePrograms": "a running process keeps its old program",
-    "UnpackPackage": "a running process keeps its old program",
-    "CancelDowngrade": "tells etcd which version to accept; no member restarts",
-    "AddEntries": "changes no key",
-    "EndRecord": "planned after all members are given back",
-    "RetireUnit": "its etcd is stopped, and no member of ours",
-    "LinkLog": "etcd ignores the link",
-    "RemoveV2Keys": "removes keys, as a client would",
-    "SecureReleases": "the running etcd writes nothing there",
-    "CheckV2Store": "reads",
-    "Compact": "history only; members serve meanwhile",
-    "CreateUser": "creates a system user before etcd is installed",
-    "DisarmAlarms": "lets writes in again",
-    "EnableDowngrade": "tells etcd which version to accept; no member restarts",
-    "ForgetUnit": "a running process does not need its unit file",
-    "ForgetTimer": "ends only the backup timer's service",
-    "InstallRelease": "into a directory of its own",
-    "InstallTimer": "the backups that it starts only read",
-    "InstallUnit": "systemd reads the unit, but restarts nothing",
-    "JoinAsLearner": "a learner has no vote, so the quorum stays what it was",
-    "AddLearner": "a learner has no vote",
-    "ReceiveData": "runs a learner, beside the data",
-    "UseReceivedData": "checks that no etcd has the data open",
-    "RewriteMembers": "says what every member knows already",
-    "LoadUnit": "systemd reads the unit, but restarts nothing",
-    "DeleteData": "planned only after the stop of the host's member",
-    "MoveAside": "planned only after the stop of the host's member",
-    "MoveBack": "checks that no etcd runs",
-    "RunCommand": "planned only after the stop of the host's member",
-    "WriteKeys": "writes as a client does",
-    "PrepareData": "beside the data, which nobody touches",
-    "ProveWrites": "writes nothing",
-    "PutBack": "checks that no etcd has the data open",
-    "TrialStart": "in a unit, a directory and on ports of its own",
-    "TryNextStart": "in a unit, a directory and a network of its own",
-    "ReplaceOldUnit": "planned only after the stop of the host's member",
-    "RemoveCopies": "of files that no process has open",
-    "Remove": "planned only after the stop of the member that uses the files",
-    "SetAside": "checks that no etcd has the data open",
-    "StartEtcd": "restarts only what systemd is about to start again: there is no process",
-    "StartApiServer": "is about a client",
-    "StopApiServer": "is about a client",
-    "SwapData": "checks that no etcd has the data open",
-    "TakeBackup": "only reads, at a low priority",
-    "EditSnapshot": "starts a temporary etcd, in its own directory and on sockets there",
-    "SnapshotFromData": "starts a copy, in its own directory and on sockets there",
-    "ChangeAuth": "changes users and roles, which no member needs",
-    "ShareStore": "is about the certificate store",
-    "Reload": "is about a client",
-    "WriteClientFiles": "is about a client",
-    "WriteFolder": "is about a client",
-    "WriteFiles": "a running etcd has already read them",
-}
-"""The steps that need no gate, each with the reason why it is harmless."""
 
 OTHER_DISTURBERS = {
     "stay_stopped": "stops only the transient unit that would start a stopped member",
@@ -121,7 +59,7 @@ DISTURBS = re.compile(
 def step_classes() -> dict[str, type[Any]]:
     """Find every class that has the attributes of a step."""
     classes = {}
-    for module in pkgutil.walk_packages(plan.__path__, f"{plan.__name__}."):
+    for module in pkgutil.walk_packages(etcdctl_remote.__path__, "etcdctl_remote."):
         for name, kind in vars(importlib.import_module(module.name)).items():
             names = {f.name for f in fields(kind)} if isinstance(kind, type) and is_dataclass(kind) else set()
             if {"host", "diff"} <= names and hasattr(kind, "run"):
@@ -131,7 +69,7 @@ def step_classes() -> dict[str, type[Any]]:
 
 def gated_step_names() -> set[str]:
     """Return the names of the step classes that the executor runs only behind a gate."""
-    return {name for name, kind in step_classes().items() if disturbance(_dummy_step(kind))}
+    return {name for name, kind in step_classes().items() if _dummy_step(kind).disturbs}
 
 
 def _dummy_step(kind: type[Any]) -> Any:
@@ -142,11 +80,11 @@ def _dummy_step(kind: type[Any]) -> Any:
     return kind(**dict.fromkeys(needed, "n1"))
 
 
-def test_every_step_is_gated_or_known_to_be_harmless() -> None:
-    """A new kind of step must be classified as one or the other."""
+def test_every_step_says_what_it_disturbs() -> None:
     classes = step_classes()
-    assert gated_step_names() | set(HARMLESS) == set(classes)
-    assert not gated_step_names() & set(HARMLESS)
+    assert {"RestartEtcd", "Reboot", "WriteKeys"} <= set(classes)
+    silent = [name for name, kind in classes.items() if "disturbs" not in vars(kind)]
+    assert set(silent) <= gated_step_names(), "only a gated step may inherit its answer"
 
 
 def test_only_gated_steps_contain_disruptive_commands() -> None:

@@ -14,7 +14,7 @@ from ....errors import Refused, mark_unchanged
 from ....observed.connectivity.setup import Port
 from ....observed.diagnosis.start_obstacles import doubts
 from ....observed.state import ClusterState
-from ....plan.permit import disturbance
+from ....plan.permit import intents_of
 from ....plan.quorum_gate import Act
 from ....plan.step import Plan
 from ....plan.steps.membership import MoveMember
@@ -48,7 +48,7 @@ def refuse_unreachable_peers(
     serving = {
         name: host for name, host in state.hosts.items() if name in state.serving or host.may_be_serving
     }
-    intents = filter(None, map(disturbance, plan.steps))
+    intents = intents_of(plan.steps)
     restarting = {
         intent.target for intent in intents if intent.act is Act.RESTART and intent.target in serving
     }

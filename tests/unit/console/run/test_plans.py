@@ -30,6 +30,8 @@ class FakeStep:
     title: str
     diff: str = ""
 
+    disturbs = None
+
     def __str__(self) -> str:
         return self.title
 

@@ -14,7 +14,6 @@ from pathlib import Path
 import pyrage
 import pytest
 
-from etcdctl_remote.backups.certificates import Certificates
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.listing import store_manifest
 from etcdctl_remote.backups.manifest import pki_of
@@ -22,6 +21,7 @@ from etcdctl_remote.backups.seal import seal
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.errors import Damaged, Refused, UsageError
 from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher, locate_backup
+from etcdctl_remote.pki.copies import Certificates
 from etcdctl_remote.pki.keyring import encrypt
 from etcdctl_remote.values.secret import Secret
 from tests.simulation.fake_hosts import cluster_spec

@@ -38,7 +38,8 @@ from etcdctl_remote.operations.deploy import destroy
 from etcdctl_remote.pki.keyring import Keyring
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
-from etcdctl_remote.plan.steps.timer import ForgetTimer, TakeBackup
+from etcdctl_remote.plan.steps.schedule import TakeBackup
+from etcdctl_remote.plan.steps.timer import ForgetTimer
 from etcdctl_remote.values.secret import Secret
 from tests.simulation.builders import blank_world, deployed_world, desired_cluster
 from tests.simulation.cluster import ClusterWorld, Crash, run

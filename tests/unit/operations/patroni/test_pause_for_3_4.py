@@ -11,7 +11,6 @@ import pytest
 
 from etcdctl_remote.operations.patroni import part
 from etcdctl_remote.operations.patroni.outage_pause import PlannedOutage
-from etcdctl_remote.plan.permit import disturbance
 from etcdctl_remote.plan.quorum_gate import Act
 from etcdctl_remote.plan.step import Plan
 from tests.simulation.endings import deployed_site
@@ -34,7 +33,7 @@ def events_of(terminal, line, monkeypatch):
     real_apply = Terminal.apply
 
     def apply(terminal, step):
-        intent = disturbance(step)
+        intent = step.disturbs
         if intent and intent.act is not Act.MOVE_LEADER and events[-1:] != ["stops"]:
             events.append("stops")
         real_apply(terminal, step)

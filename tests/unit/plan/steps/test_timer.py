@@ -10,7 +10,8 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.errors import CommandFailed
-from etcdctl_remote.plan.steps.timer import MAX_RUN_SECONDS, ForgetTimer, TakeBackup
+from etcdctl_remote.plan.steps.schedule import MAX_RUN_SECONDS, TakeBackup
+from etcdctl_remote.plan.steps.timer import ForgetTimer
 from tests.shells import runs
 from tests.simulation.fake_hosts import CannedHost, LocalHost, command_result
 

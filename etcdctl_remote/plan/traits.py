@@ -1,0 +1,27 @@
+"""What a step may say of itself, by its base classes. So shared code can guard a feature's step without knowing it."""
+
+from __future__ import annotations
+
+
+class OnAnyMember:
+    """Concerns the whole cluster. Its host is whichever member can do it by then."""
+
+
+class StartsOurUnit:
+    """Starts etcd from our unit."""
+
+
+class InstallsOurUnit:
+    """Has systemd load our unit as the inventory wants it."""
+
+
+class RebootsHost(StartsOurUnit):
+    """Ends all connections to its host, which then boots."""
+
+
+class TakesOverMember(InstallsOurUnit, StartsOurUnit):
+    """Restarts a member that another tool has run, and that the session has not observed."""
+
+
+class GivesUpHost:
+    """Ends our care of its host, whose member is another tool's again."""
