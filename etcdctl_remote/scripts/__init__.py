@@ -1,4 +1,6 @@
-"""Every shell program that runs on a host, and the loader that sends it.
+"""The shell programs for hosts that several features use, and the loader of all scripts.
+
+`systemd/start` is in this folder. `recovery/swap` is `swap.sh` in the folder `scripts` of the feature `recovery`.
 
 `NAME.sh` begins with a header: what it does, its arguments, and what it writes. Values reach it as arguments or on
 standard input; its text is the same for every cluster. `NAME.owner.sh` is a part that runs as the owner of a
@@ -9,7 +11,7 @@ No script lies on a host, so the loader resolves the two ways in which one names
     . lib/NAME.sh         on a line of its own: replaced by the text of that file, the first time that a script names it
     "$(cat NAME.sh)"      the text of that script as one word, for `sh -c`
 
-Both mean the same to a shell that runs in this folder, and to shellcheck.
+A feature's script finds the files of its feature's own `lib/`, too.
 """
 
 from __future__ import annotations
@@ -21,9 +23,10 @@ from pathlib import Path
 from typing import NewType
 
 Script = NewType("Script", str)
-"""The text of a script in this folder. Only this module creates the type, so a `Command` can run no other text."""
+"""The text of a script file. Only this module creates the type, so a `Command` can run no other text."""
 
 FOLDER = Path(__file__).parent
+FEATURES = FOLDER.with_name("features")
 
 _UNSENT = re.compile(r"^ *(#.*)?\n", re.M)
 """Comment lines and empty lines. Like indentation, they are not sent, because each command carries its script."""
@@ -69,15 +72,27 @@ def sections(output: str) -> dict[str, list[str]]:
     return by_name
 
 
+def path_of(name: str) -> Path:
+    shared = FOLDER / f"{name}.sh"
+    feature, _, own_name = name.partition("/")
+    return shared if shared.exists() else FEATURES / feature / "scripts" / f"{own_name}.sh"
+
+
+def library_name(library: str, script: str) -> str:
+    """Return the full name of a library that a script includes as `lib/NAME`."""
+    feature, _, _ = script.partition("/")
+    return library if path_of(library).exists() else f"{feature}/{library}"
+
+
 def _expand(name: str, included: set[str]) -> str:
     def resolve(reference: re.Match[str]) -> str:
         if reference["quoted"]:
             return shlex.quote(load(reference["quoted"]))
-        library = reference["included"]
+        library = library_name(reference["included"], name)
         if library in included:
             return ""
         included.add(library)
         return _expand(library, included)
 
-    text = (FOLDER / f"{name}.sh").read_text(encoding="utf-8")
+    text = path_of(name).read_text(encoding="utf-8")
     return _NAMED.sub(resolve, _INDENTATION.sub("", _UNSENT.sub("", text)))

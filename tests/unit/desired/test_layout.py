@@ -28,7 +28,7 @@ PATHS = re.compile("|".join([*map(re.escape, FIXED), DEFAULT_DIRECTORIES, BELOW_
 def files_matching(pattern: re.Pattern[str]) -> set[str]:
     """List the package's files and templates that match, except the lab's and the layout itself."""
     files = [*PACKAGE.rglob("*.py"), *PACKAGE.rglob("*.sh"), *render.templates().iterdir()]
-    others = (file for file in files if file != Path(layout.__file__) and PACKAGE / "lab" not in file.parents)
+    others = (file for file in files if file != Path(layout.__file__) and "lab" not in file.parts)
     return {f"{file.parent.name}/{file.name}" for file in others if pattern.search(file.read_text("utf-8"))}
 
 

@@ -19,6 +19,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.preflight import facts, facts_command
+from tests import host_scripts
 from tests.shells import runs, sh
 
 from .host_facts import cluster, deployed_facts
@@ -215,7 +216,7 @@ def test_foreign_files_in_the_config_directory_are_detected(
 def test_every_program_that_scripts_run_is_checked_for() -> None:
     """A minimal image that lacks one of these programs must fail in the preflight, not in the middle of a deploy."""
     checked = set(facts_command.NEEDED.split())
-    names = {f"{path.parent.name}/{path.stem}" for path in scripts.FOLDER.glob("*/*.sh")}
+    names = set(host_scripts.TEXTS)
     # The three scripts that are left out look for their programs themselves, and no change depends on them.
     text = "".join(map(scripts.load, names - {"preflight/firewall", "diagnose/log", "diagnose/sample"}))
     # What precedes a command in shell code. A program counts as run if an option or a quoted argument follows it.

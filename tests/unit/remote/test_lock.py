@@ -32,6 +32,7 @@ from etcdctl_remote.remote.fence import EXIT_BUSY, EXIT_LOCK_TAKEN
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.remote.lock import hold_most
+from tests import host_scripts
 from tests.waiting import PATIENCE, until
 
 
@@ -243,6 +244,6 @@ def race_for_lock(cluster: list[Node], unhealthy: dict[str, tuple[str, ...]]) ->
 def test_the_lock_has_exit_codes_of_its_own() -> None:
     own = re.compile(rf"exit ({EXIT_LOCK_TAKEN}|{EXIT_BUSY})\b")
     script_names = {
-        path.name for path in scripts.FOLDER.rglob("*.sh") if own.search(path.read_text(encoding="utf-8"))
+        scripts.path_of(name).name for name, text in host_scripts.TEXTS.items() if own.search(text)
     }
     assert script_names == {"lock.sh", "lock_files.sh", "under.sh"}

@@ -13,9 +13,10 @@ import pytest
 
 from etcdctl_remote import scripts
 from tests import sync_order
+from tests.host_scripts import TEXTS, code
 from tests.shells import runs, sh
 
-NAMES = sorted(str(path.relative_to(scripts.FOLDER).with_suffix("")) for path in scripts.FOLDER.rglob("*.sh"))
+NAMES = sorted(TEXTS)
 # Scripts that need no sync, because nothing that they write has to survive a power cut.
 NOTHING_TO_KEEP = {
     # They work below /run.
@@ -63,8 +64,7 @@ WRITES = re.compile(
 
 
 def code_lines(name):
-    text = (scripts.FOLDER / f"{name}.sh").read_text("utf-8")
-    return [line.strip() for line in text.splitlines() if not line.lstrip().startswith("#")]
+    return [line.strip() for line in code(name).splitlines()]
 
 
 def unsynced_writes(lines):

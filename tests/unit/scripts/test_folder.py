@@ -1,7 +1,6 @@
-"""The folder `scripts` has all that runs on hosts. These tests check what docs/architecture.md promises an auditor.
+"""The folders named `scripts` have all that runs on hosts. These tests check what docs/architecture.md promises an auditor.
 
-Most tests search the syntax trees of the package, or the text of the scripts. A script's name is its path in the folder
-without `.sh`, such as `systemd/lint`.
+Most tests search the syntax trees of the package, or the text of the scripts.
 """
 
 from __future__ import annotations
@@ -17,17 +16,13 @@ import pytest
 
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.host import render, schedule
+from tests.host_scripts import SCRIPT_NAMES, TEXTS, code, used_by
 from tests.unit.desired.inventories import parse_inventory
 from tests.unit.printed_strings import strings
 from tests.unit.syntax import find_all, name_of, tree_of
 
 PACKAGE = scripts.FOLDER.parent
 TESTS = Path(__file__).parents[2]
-TEXTS = {
-    str(path.relative_to(scripts.FOLDER).with_suffix("")): path.read_text("utf-8")
-    for path in sorted(scripts.FOLDER.rglob("*.sh"))
-}
-SCRIPT_NAMES = {name for name in TEXTS if not name.startswith("lib/")}  # without the libraries
 
 
 @cache
@@ -35,7 +30,7 @@ def sources() -> dict[str, ast.Module]:
     """Parse all modules of the package except `lab/`, which reaches only its own containers."""
     paths = (path.relative_to(PACKAGE) for path in PACKAGE.rglob("*.py"))
     return {
-        str(path): tree_of((PACKAGE / path).read_text("utf-8")) for path in paths if path.parts[0] != "lab"
+        str(path): tree_of((PACKAGE / path).read_text("utf-8")) for path in paths if "lab" not in path.parts
     }
 
 
@@ -165,17 +160,9 @@ def test_shellcheck_has_no_warning_for_the_rendered_scripts() -> None:
 # -- the files ---------------------------------------------------------------------------------
 
 
-def code(name: str) -> str:
-    """A file without its comment lines."""
-    return re.sub(r"^ *#.*\n", "", TEXTS[name], flags=re.M)
-
-
 def test_every_file_is_used() -> None:
     by_python = {loaded_script_name(call) for _, call in calls("load")}
-    # A script includes another with a line `. NAME.sh`, or quotes it with `$(cat NAME.sh)`.
-    by_scripts = {
-        included for name in TEXTS for included in re.findall(r"(?:^\. |\(cat )(\S+)\.sh", code(name), re.M)
-    }
+    by_scripts = {used for name in TEXTS for used in used_by(name)}
     assert TEXTS.keys() - by_python - by_scripts == set()
 
 
