@@ -3,24 +3,32 @@
 from __future__ import annotations
 
 import re
-import unicodedata
-from itertools import accumulate
 
 _COLOUR = re.compile(r"(\x1b\[[0-9;]*m)")
 _WORD = re.compile(r"""(?:`[^`]*`|"[^"]*"|(?<![^ =])'[^']*'|[^ ])+ *""")
 """Matches a word and the spaces after it. Text in `…`, "…" or '…' is never split; the ' of "don't" opens no quote."""
+_NARROW = re.compile("[ -~µ·×–…→−✓✗]*")
+"""Matches a text of ASCII and our own symbols, which take one cell each. Only other text is worth loading rich for."""
 
 
 def cell_width(text: str) -> int:
     """Count the cells that a text takes on the screen."""
     uncoloured = _COLOUR.sub("", text)
-    return len(uncoloured) if uncoloured.isascii() else sum(map(_cells, uncoloured))
+    if uncoloured.isascii() or _NARROW.fullmatch(uncoloured):
+        return len(uncoloured)
+    from rich.cells import cell_len
+
+    return cell_len(uncoloured)
 
 
-def _cells(character: str) -> int:
-    if unicodedata.combining(character):
-        return 0
-    return 2 if unicodedata.east_asian_width(character) in ("W", "F") else 1  # wide, as in Chinese
+def _fitting_start(text: str, width: int) -> str:
+    """Return as much of an uncoloured text as fits. Half of a wide character is left out."""
+    if text.isascii() or width <= 0:
+        return text[: max(0, width)]
+    from rich.cells import set_cell_size
+
+    padded = set_cell_size(text, width)
+    return padded if text.startswith(padded) else padded.rstrip(" ")
 
 
 def clip_line(line: str, width: int) -> str:
@@ -30,8 +38,8 @@ def clip_line(line: str, width: int) -> str:
         if _COLOUR.fullmatch(part):
             parts.append(part)
         else:
-            parts.append(part[: max(0, width)])
-            width -= len(part)
+            parts.append(_fitting_start(part, width))
+            width -= cell_width(part)
     return "".join(parts)
 
 
@@ -52,7 +60,7 @@ def wrap_path(path: str, width: int) -> list[str]:
     """Break a path into lines, after a slash unless that leaves a line nearly empty. Later lines are indented."""
     lines = []
     while cell_width(path) > width:
-        fitting_length = sum(cells <= width for cells in accumulate(map(_cells, path)))
+        fitting_length = len(_fitting_start(path, width))
         slash = path.rfind("/", fitting_length // 4, fitting_length)
         end = fitting_length if slash == -1 else slash + 1
         lines.append(path[:end])

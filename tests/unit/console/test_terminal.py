@@ -46,6 +46,20 @@ def test_no_gap_is_widened_inside_quotes():
         assert shlex.split(soft_wrap(command, width)) == shlex.split(command), width
 
 
+@pytest.mark.parametrize(
+    ("line", "width", "clipped"),
+    [
+        ("日本語のログ", 6, "日本語"),
+        ("日本語のログ", 5, "日本"),
+        ("日本", 9, "日本"),
+        ("e\u0301te\u0301!", 3, "e\u0301te\u0301"),  # an accent takes no cell
+        (f"{ansi('日本', 'red')}ab", 3, ansi("日", "red")),
+    ],
+)
+def test_clipping_counts_cells(line, width, clipped):
+    assert clip_line(line, width) == clipped
+
+
 def test_clipping_keeps_the_colours():
     line = clip_line(f"ab{ansi('cde', 'red')}f", width=3)
     assert (line, cell_width(line)) == (f"ab{ansi('c', 'red')}", 3)
