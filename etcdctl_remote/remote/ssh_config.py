@@ -18,6 +18,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from ..desired.inventory.model import SshSpec
+from ..desired.inventory.ssh_target import SshTarget
 from ..errors import UsageError
 
 DEFAULT_IDENTITIES = ("id_rsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519", "id_ed25519_sk")
@@ -146,7 +147,8 @@ def resolve_hops(spec: SshSpec, jump: Sequence[str], depth: int = 0) -> tuple[Se
         raise UsageError(f"ProxyJump forms a loop at {jump[0]}", "fix ~/.ssh/config")
     servers: list[Server] = []
     for number, text in enumerate(jump):
-        user, host, port = parse_hop(text)
+        target = jump_host(text)
+        user, host, port = target.user, target.host, target.port
         if number == 0:  # its own jump hosts, if any, come before it
             config = ask_openssh(host, user, port)
             servers += resolve_hops(spec, jump_of(config, host), depth + 1)
@@ -325,19 +327,12 @@ def jump_of(config: SshConfig, name: str) -> tuple[str, ...]:
     return tuple(hop.strip() for hop in jump.split(",") if hop.strip())
 
 
-def parse_hop(text: str) -> tuple[str | None, str, int | None]:
-    """Split `[ssh://][user@]host[:port]`; an IPv6 address with a port needs brackets."""
-    user, _, address = text.removeprefix("ssh://").rstrip("/").rpartition("@")
-    host = address
-    port = ""
-    if address.startswith("["):
-        host, _, port = address[1:].partition("]")
-        port = port.removeprefix(":")
-    elif address.count(":") == 1:
-        host, _, port = address.partition(":")
-    if not host or host.startswith("-") or (port and not port.isdigit()):
-        raise UsageError(f"not a valid jump host: {text!r}", "write it as [user@]host[:port]")
-    return user or None, host, int(port) if port else None
+def jump_host(text: str) -> SshTarget:
+    """Read one hop. OpenSSH also allows it as a URL."""
+    try:
+        return SshTarget.parse(text.removeprefix("ssh://").rstrip("/"))
+    except ValueError as error:
+        raise UsageError(f"not a valid jump host: {error}", "fix ProxyJump in ~/.ssh/config") from error
 
 
 def identities_of(config: SshConfig, token_values: Mapping[str, str]) -> tuple[Path, ...]:

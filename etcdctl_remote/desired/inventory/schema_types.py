@@ -12,6 +12,7 @@ from ...errors import UsageError
 from ..etcd import versions
 from . import backup_locations, value_checks
 from .durations import FORMS, parse_duration
+from .ssh_target import SshTarget
 
 
 def _split_hops(value: object) -> object:
@@ -107,7 +108,7 @@ Alternative = Annotated[str, AfterValidator(value_checks.check_alt_name)]  # a s
 Interface = Annotated[
     str, AfterValidator(value_checks.check_interface), _pattern(value_checks.INTERFACE.pattern)
 ]
-Hop = Annotated[str, AfterValidator(value_checks.check_hop)]  # a jump host
+Hop = Annotated[str, AfterValidator(lambda text: str(SshTarget.parse(text)))]  # a jump host
 User = Annotated[str, AfterValidator(value_checks.check_user), _pattern(value_checks.USER.pattern)]
 Login = Annotated[str, AfterValidator(value_checks.check_login)]
 RemotePath = Annotated[str, AfterValidator(value_checks.check_remote_path), _pattern("/.+")]

@@ -1,4 +1,4 @@
-"""A host as a flag names it: `[USER@]HOST[:PORT]`. Before a port, an IPv6 address is in brackets."""
+"""A host as a flag or a list of jump hosts names it: `[USER@]HOST[:PORT]`. Before a port, an IPv6 address is in brackets."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from . import value_checks
 from .model import NodeSpec
 
-_HOST_AND_PORT = re.compile(r"(?P<host>[^:\[\]]+|\[[^\[\]]+\])(:(?P<port>[0-9]{1,5}))?")
+_HOST_AND_PORT = re.compile(r"(?P<host>[^:\[\] ]+|\[[^\[\]]+\])(:(?P<port>[0-9]{1,5}))?")
 
 
 @dataclass(frozen=True)
@@ -21,7 +21,7 @@ class SshTarget:
 
     @classmethod
     def parse(cls, text: str) -> SshTarget:
-        """Read the value of a flag; ValueError says what is wrong with it."""
+        """Read `[USER@]HOST[:PORT]`; ValueError says what is wrong with it."""
         login, at, endpoint = text.rpartition("@")
         user = value_checks.check_login(login) if at else None
         if value_checks.is_ip_address(endpoint):  # without brackets, the colons of IPv6 do not start a port

@@ -17,9 +17,6 @@ NAME = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?")
 LABEL = r"[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?"
 HOST_NAME = re.compile(rf"{LABEL}(\.{LABEL})*\.?")
 SSH_HOST = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]{0,252}")
-HOP = re.compile(  # [user@]host[:port]
-    r"([A-Za-z0-9_][A-Za-z0-9._-]*@)?([A-Za-z0-9_][A-Za-z0-9._-]*|\[[0-9A-Fa-f:.]+\])(:[0-9]{1,5})?"
-)
 INTERFACE = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._@-]{0,14}")
 USER = re.compile(r"[a-z_][a-z0-9_-]{0,31}")
 LOGIN = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._@\\-]{0,63}")
@@ -156,10 +153,6 @@ def check_host_name(text: str) -> str:
     if not HOST_NAME.fullmatch(text) or len(text) > 253:
         raise ValueError(f"{text!r} is not a host name; expected an IP address or a DNS name, without port")
     return text
-
-
-def check_hop(text: str) -> str:
-    return _require_match(HOP, text, "a jump host; expected [user@]host[:port]")
 
 
 def check_interface(text: str) -> str:

@@ -9,7 +9,7 @@ import pytest
 from etcdctl_remote.desired.inventory.model import SshSpec
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.remote import ssh_config
-from etcdctl_remote.remote.ssh_config import endpoint, jump_of, parse_answer, parse_hop, route
+from etcdctl_remote.remote.ssh_config import endpoint, jump_host, jump_of, parse_answer, route
 
 # What `ssh -G bastion` prints: the settings that the user's SSH configuration gives that host.
 ANSWER = """\
@@ -43,13 +43,16 @@ hostkeyalias none
 def test_jump_host_is_parsed_in_every_openssh_form(
     text: str, expected: tuple[str | None, str, int | None]
 ) -> None:
-    assert parse_hop(text) == expected
+    target = jump_host(text)
+    assert (target.user, target.host, target.port) == expected
 
 
-@pytest.mark.parametrize("text", ["", "ann@", "-oProxyCommand=x", "ann@-x", "host:port", ":22"])
+@pytest.mark.parametrize(
+    "text", ["", "ann@", "-oProxyCommand=x", "ann@-x", "host:port", ":22", "host:99999", "host:0"]
+)
 def test_invalid_jump_host_is_refused(text: str) -> None:
     with pytest.raises(UsageError, match="not a valid jump host"):
-        parse_hop(text)
+        jump_host(text)
 
 
 def test_ssh_config_supplies_values_missing_from_the_inventory() -> None:

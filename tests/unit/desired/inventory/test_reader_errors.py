@@ -119,7 +119,11 @@ def mistakes(text: str) -> list[str]:
         ("ssh: {port: ssh}\n", "1:13: `port` is the text 'ssh'; expected a whole number"),
         ("ssh: {port: 70000}\n", "1:13: `port` is 70000; expected at most 65535"),
         ("ssh: {host_keys: off}\n", "1:18: `host_keys` is off; expected strict or accept-new"),
-        ("ssh: {jump: 'a b'}\n", "1:13: 'a b' is not a jump host; expected [user@]host[:port]"),
+        (
+            "ssh: {jump: 'a b'}\n",
+            "1:13: 'a b' is not a host; expected [USER@]HOST[:PORT], such as ops@[fd00::1]:2222",
+        ),
+        ("ssh: {jump: 'a:99999'}\n", "1:13: 'a:99999' has no valid port; expected 1 to 65535"),
         (
             "ports: {peer: 2379}\n",
             "1:15: port 2379 is used for both `client` and `peer`; expected different ports",
