@@ -37,6 +37,10 @@ settings.register_profile("unhurried", deadline=None, suppress_health_check=[Hea
 settings.register_profile("short", settings.get_profile("unhurried"), max_examples=20)
 settings.load_profile("short")  # the matrix runs the same tests with all examples
 
+# For the whole run, and the programs that it starts: botocore asks no metadata server, and no real server for a role.
+NO_AMAZON = {"AWS_EC2_METADATA_DISABLED": "true", "AWS_ENDPOINT_URL_STS": "http://127.0.0.1:9"}
+os.environ.update(NO_AMAZON)
+
 COVERED = "etcd"
 """The name under which a test's report carries the etcd versions it used."""
 
@@ -72,6 +76,15 @@ def shell_of_hosts(request: pytest.FixtureRequest) -> Iterator[None]:
     names = [name for mark in request.node.iter_markers("runs") for name in mark.args]
     with shells.using_shell(request.param, names) if hasattr(request, "param") else nullcontext():
         yield
+
+
+@pytest.fixture
+def no_cloud_credentials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Hide the tester's own cloud credentials."""
+    for name in os.environ.keys() - NO_AMAZON.keys():
+        if name.startswith(("AWS_", "AZURE_", "GOOGLE_")):
+            monkeypatch.delenv(name)
+    monkeypatch.setenv("HOME", str(tmp_path))
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:

@@ -10,12 +10,9 @@ thread while the caller waits. A `Fleet({})`, which has no hosts, serves only as
 from __future__ import annotations
 
 import hashlib
-import http.client
 import os
-import ssl
 import threading
-import urllib.request
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import timedelta
@@ -23,22 +20,21 @@ from functools import cached_property, partial
 from io import BufferedReader
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
-from urllib.parse import quote, urlencode
-from xml.etree import ElementTree
 
 from ..desired.inventory.backup_locations import StoreAddress
-from ..desired.inventory.encoding import read_bounded
 from ..errors import Failed, Problem, UsageError
 from ..local.debug_log import log_work
 from ..local.extras import extra_install_command
 from ..remote.fleet import Fleet
-from .cloud_credentials import S3_ENDPOINT, drop_empty_variables, read_store_options
+from .cloud_credentials import drop_empty_variables, read_store_options
 from .cloud_errors import CREDENTIALS, Missing, describe, wants_sums
 from .local_files import name_taken_error, open_new_file, piece_writer
 from .store import Check, Sent, visible_files
 
 if TYPE_CHECKING:
     from obstore import ObjectMeta
+
+    from .amazon import AmazonLogin
 
 T = TypeVar("T")
 
@@ -66,20 +62,26 @@ class Bucket:
     newly_created: bool = field(default=False, init=False)
     sends_checksums: bool = field(default=False, init=False)
     """Whether uploads carry the SHA-256 of each part. Only set if the store asks for it, because others refuse it."""
+    _amazon: AmazonLogin | None = field(default=None, init=False, repr=False)
 
     def __post_init__(self) -> None:
         """Find the library and the credentials now: UsageError before anything else is done."""
         try:
             import obstore.exceptions
+
+            if self.place.kind == "s3":
+                from .amazon import AmazonLogin
         except ImportError as error:
             raise UsageError(
                 f"{self.url}: the library for {self.place.kind}:// is not installed",
                 extra_install_command("offsite"),
             ) from error
         drop_empty_variables()
-        self._options = read_store_options(self.place)
+        if self.place.kind == "s3":
+            self._amazon = AmazonLogin(self.place)
+        self._options = self._amazon.options if self._amazon else read_store_options(self.place)
         self._uses_http = any(value.startswith("http://") for value in self._options.values())
-        self._ca_options = _read_ca_bundle() if self.place.kind == "s3" else {}
+        self._ca_options = self._amazon.read_ca_options() if self._amazon else {}
         try:
             self._quick_client = self._new_client(QUICK_TIMEOUT, self.patience / 3)
         except (obstore.exceptions.BaseError, ValueError) as error:
@@ -130,39 +132,14 @@ class Bucket:
         metadata = self._head(name)
         return metadata["version"] if metadata else None
 
-    def query(self, parameters: Mapping[str, str]) -> ElementTree.Element | None:
-        """Send S3 a query that the library lacks, such as `?versions`; None if the store refuses, fails or is not S3.
-
-        Only the library has the credentials, and it signs only `ENDPOINT/NAME`. So we give it an empty name and the endpoint
-        `BUCKET_URL?versions=&delimiter=`. It appends "/", and so signs the query `?versions=&delimiter=/`.
-        """
-        if self.place.kind != "s3":
-            return None
-        trust = ssl.create_default_context()
-        with suppress(Problem, OSError, ValueError, http.client.HTTPException, ElementTree.ParseError):
-            bucket_url, _, _ = self._sign_url(self._options).partition("?")
-            query_url = f"{bucket_url}?{urlencode(parameters, quote_via=quote)}&delimiter="
-            # With the virtual-hosted style, the library does not add the bucket's name to the endpoint.
-            query_as_endpoint = {S3_ENDPOINT: query_url, "virtual_hosted_style_request": "true"}
-            url = self._sign_url(self._options | query_as_endpoint)
-            if self._ca_options:
-                trust.load_verify_locations(Path(os.environ["AWS_CA_BUNDLE"]).expanduser())
-            with (
-                log_work(self.url, "query"),
-                urllib.request.urlopen(url, timeout=QUICK_TIMEOUT.total_seconds(), context=trust) as answer,  # noqa: S310 (a checked endpoint)
-            ):
-                return ElementTree.fromstring(answer.read(BYTES_PER_DOWNLOAD))  # noqa: S314 (bounded; expat limits entities)
+    def query(self, operation: str, **parameters: str) -> dict[str, Any] | None:
+        """Send S3 a request that the library lacks, by botocore's name; None if the store refuses, fails or is not S3."""
+        if self._amazon:
+            with suppress(Problem):
+                return self._request(
+                    "query", "cannot be read", partial(self._amazon.ask, operation, **parameters)
+                )
         return None
-
-    def _sign_url(self, settings: Mapping[str, Any]) -> str:
-        """Sign a GET of the bucket's root."""
-        from obstore import sign, store
-
-        ca_options: Any = self._ca_options
-        root = store.S3Store(
-            self.place.host, client_options=ca_options, retry_config={"max_retries": 0}, **settings
-        )
-        return self._request("sign", "cannot be read", lambda: sign(root, "GET", "", TRANSFER_TIMEOUT))
 
     def _try_upload(self, name: str, upload: Upload) -> bool:
         """Upload a file. False if that failed but the name exists now: maybe only the response was lost."""
@@ -258,9 +235,14 @@ class Bucket:
         """Call `send` in a thread, and translate the library's errors. `verb` is for the log; `failure` begins a message."""
         from obstore.exceptions import BaseError
 
+        def log_in_and_send(request: Callable[[], T]) -> T:
+            if self._amazon:
+                self._amazon.keys()  # the library would hide why a login fails
+            return request()
+
         fleet = fleet or Fleet({})
         with log_work(self.url, verb):
-            answer = fleet.spread({verb: send}, lambda request: request())[verb]  # the result, or its error
+            answer = fleet.spread({verb: send}, log_in_and_send)[verb]  # the result, or its error
             if isinstance(answer, BaseError | OSError):
                 raise describe(f"{self.url}: {failure}", answer, self.place.kind) from answer
             if isinstance(answer, Exception):
@@ -278,14 +260,16 @@ class Bucket:
         store_classes = {"s3": store.S3Store, "gs": store.GCSStore, "az": store.AzureStore}
         client = {"timeout": timeout, "connect_timeout": timedelta(seconds=10), "allow_http": self._uses_http}
         retries = {"max_retries": 20 if patience else 0, "retry_timeout": patience, "backoff": BACKOFF}
-        single_deletes = {"disable_bulk_delete": True} if self.place.kind == "s3" else {}
+        for_s3 = (
+            {"disable_bulk_delete": True, "credential_provider": self._amazon.keys} if self._amazon else {}
+        )
         checksums = {"checksum_algorithm": "SHA256"} if self.sends_checksums else {}
         return store_classes[self.place.kind](
             self.place.host,
             prefix=self.place.path or None,
             client_options=client | self._ca_options,
             retry_config=retries,
-            **single_deletes,
+            **for_s3,
             **checksums,
             **self._options,
         )
@@ -332,17 +316,6 @@ class Upload:
             return f"{_md5(b''.join(self.part_md5s)).hex()}-{len(self.part_md5s)}"
         checksum = self.part_md5s[0] if self.part_md5s else _md5(b"")
         return checksum.hex()
-
-
-def _read_ca_bundle() -> dict[str, Any]:
-    """Return the client option that trusts the CAs in `AWS_CA_BUNDLE`, as Amazon's own tools do."""
-    name = os.environ.get("AWS_CA_BUNDLE")
-    try:
-        return {"root_certificate": read_bounded(Path(name).expanduser())} if name else {}
-    except OSError as error:
-        raise UsageError(
-            f"AWS_CA_BUNDLE: {name} cannot be read: {error.strerror}", "set it to a readable file"
-        ) from error
 
 
 def _md5(content: bytes) -> bytes:

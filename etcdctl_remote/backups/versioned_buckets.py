@@ -1,6 +1,6 @@
 """Buckets with versioning or object lock. A delete there only adds a *delete marker*: the data stays, hidden behind it.
 
-Hidden backups are found only in S3, and only if the credentials may list versions. In XML paths, `{*}` is any namespace.
+Hidden backups are found only in S3, and only if the credentials may list versions.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ import re
 import shlex
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from xml.etree.ElementTree import Element
+from typing import Any
 
 from ..values.untrusted import digits
 from .cloud import Bucket
@@ -48,8 +48,8 @@ def keeps_deleted(store: BackupStore, name: str) -> bool:
     """Whether a file's data stays after a delete. False for Google, where every object has a version, kept or not."""
     if not isinstance(store, Bucket) or store.place.kind == "gs":
         return False
-    answer = store.query({"versioning": ""})
-    if answer is not None and answer.findtext("{*}Status") == "Enabled":
+    answer = store.query("get_bucket_versioning")
+    if answer and answer.get("Status") == "Enabled":
         return True
     return store.version(name) not in (None, "null")  # S3 reports "null" without versioning
 
@@ -93,32 +93,36 @@ def _find_hidden(store: BackupStore, prefix: str) -> dict[str, HiddenBackup]:
 def _list_files(store: Bucket, prefix: str) -> dict[str, _File]:
     """List the files that have data, deleted or not; ValueError if the answer is not usable."""
     files: dict[str, _File] = {}
+
+    def file_of(entry: dict[str, Any]) -> _File:
+        _, _, name = entry.get("Key", "").rpartition("/")
+        return files.setdefault(name, _File())
+
     for page in _fetch_pages(store, prefix):
-        for entry in (*page.iterfind("{*}Version"), *page.iterfind("{*}DeleteMarker")):
-            _, _, name = entry.findtext("{*}Key", "").rpartition("/")
-            file = files.setdefault(name, _File())
-            if entry.tag.endswith("Version"):
-                if file.size is None:  # S3 lists the newest version first
-                    file.size = digits(entry.findtext("{*}Size", ""))
-            elif _VERSION.fullmatch(version := entry.findtext("{*}VersionId", "")):
-                file.markers.append(version)
-                file.deleted |= entry.findtext("{*}IsLatest") == "true"
+        for version in page.get("Versions", ()):
+            file = file_of(version)
+            if file.size is None:  # S3 lists the newest version first
+                file.size = digits(str(version.get("Size")))
+        for marker in page.get("DeleteMarkers", ()):
+            if _VERSION.fullmatch(marker.get("VersionId", "")):
+                file = file_of(marker)
+                file.markers.append(marker["VersionId"])
+                file.deleted |= marker.get("IsLatest", False)
     sizes = {name: file.size for name, file in files.items() if file.size is not None}
     return {name: files[name] for name in visible_files(sizes)}
 
 
-def _fetch_pages(store: Bucket, prefix: str) -> Iterator[Element]:
+def _fetch_pages(store: Bucket, prefix: str) -> Iterator[dict[str, Any]]:
     next_page: dict[str, str] = {}
     for _ in range(MAX_PAGES):
-        page = store.query({"versions": "", "prefix": _key(store, prefix), **next_page})
-        if page is None or not page.tag.endswith("ListVersionsResult"):
+        page = store.query("list_object_versions", Prefix=_key(store, prefix), **next_page)
+        if page is None:
             break
         yield page
-        if page.findtext("{*}IsTruncated") != "true":
+        if not page.get("IsTruncated"):
             return
         next_page = {
-            "key-marker": page.findtext("{*}NextKeyMarker", ""),
-            "version-id-marker": page.findtext("{*}NextVersionIdMarker", ""),
+            name: page[f"Next{name}"] for name in ("KeyMarker", "VersionIdMarker") if f"Next{name}" in page
         }
     raise ValueError("the list of versions is incomplete")
 

@@ -7,7 +7,6 @@ object. Each backup here has 24 bytes: its own name.
 from __future__ import annotations
 
 import json
-import os
 import re
 import shlex
 from datetime import timedelta
@@ -44,11 +43,9 @@ def endpoint():
 
 
 @pytest.fixture
-def s3(endpoint, tmp_path, monkeypatch):
+def s3(endpoint, no_cloud_credentials, monkeypatch):
     """Return Amazon's own client, with the tester's cloud credentials hidden."""
-    for name in [variable for variable in os.environ if variable.startswith("AWS_")]:
-        monkeypatch.delenv(name)
-    for name, value in {**KEYS, "HOME": str(tmp_path)}.items():
+    for name, value in KEYS.items():
         monkeypatch.setenv(name, value)
     return boto3.Session().client("s3", endpoint_url=endpoint, region_name="us-east-1")
 

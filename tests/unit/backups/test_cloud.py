@@ -17,7 +17,7 @@ from types import MappingProxyType
 import pytest
 
 from etcdctl_remote.backups.cloud import Bucket
-from etcdctl_remote.backups.cloud_credentials import S3_ENDPOINT, read_store_options
+from etcdctl_remote.backups.cloud_credentials import read_store_options
 from etcdctl_remote.backups.versioned_buckets import hidden_backups, keeps_deleted
 from etcdctl_remote.desired.inventory.backup_locations import parse
 from etcdctl_remote.errors import Failed, Problem, Refused, Unreachable, UsageError
@@ -26,13 +26,7 @@ from tests.unit.pki import openssl
 S3 = parse("s3://backups/etcd")
 PAGE = Path(__file__).parents[3] / "docs" / "backups.md"
 
-
-@pytest.fixture(autouse=True)
-def no_cloud_credentials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Hide the tester's own cloud credentials."""
-    for name in [each for each in os.environ if each.startswith(("AWS_", "AZURE_", "GOOGLE_"))]:
-        monkeypatch.delenv(name)
-    monkeypatch.setenv("HOME", str(tmp_path))
+pytestmark = pytest.mark.usefixtures("no_cloud_credentials")
 
 
 @pytest.mark.parametrize("url", ["s3://b1/x", "gs://b1/x", "az://b1/x"])
@@ -54,71 +48,13 @@ def test_azure_needs_an_account() -> None:
         read_store_options(parse("az://b1/x"))
 
 
-def test_aws_profile_is_read_and_overridden_by_environment_and_url(tmp_path: Path) -> None:
-    (tmp_path / ".aws").mkdir()
-    (tmp_path / ".aws/credentials").write_text(
-        "[default]\naws_access_key_id = A\naws_secret_access_key = B%\n"
-        "[nas]\naws_access_key_id = C\naws_secret_access_key = D\naws_session_token = E\n"
-    )
-    (tmp_path / ".aws/config").write_text(
-        "[default]\nregion = one\n[profile nas]\nregion = two\nendpoint_url = https://nas:9000\n"
-    )
-    home = {"HOME": str(tmp_path)}
-    default_keys = {"access_key_id": "A", "secret_access_key": "B%"}
-
-    # The library reads the environment itself, so a value that a variable sets is left out of the options.
-    assert read_store_options(S3, home) == {"region": "one", **default_keys}
-    assert read_store_options(S3, {**home, "AWS_REGION": "three"}) == default_keys
-    assert read_store_options(S3, {**home, "AWS_ACCESS_KEY_ID": "F", "AWS_SECRET_ACCESS_KEY": "G"}) == {
-        "region": "one"
-    }
-
-    nas_profile = {**home, "AWS_PROFILE": "nas"}
-    nas_keys = {"access_key_id": "C", "secret_access_key": "D", "session_token": "E"}
-    assert read_store_options(S3, nas_profile) == {
-        "region": "two",
-        S3_ENDPOINT: "https://nas:9000",
-        **nas_keys,
-    }
-
-    url_with_options = parse("s3://backups?endpoint=https://other&region=four")
-    assert read_store_options(url_with_options, nas_profile) == {
-        "region": "four",
-        S3_ENDPOINT: "https://other",
-        **nas_keys,
-    }
-
-    # A config file without a section is invalid.
-    (tmp_path / ".aws/config").write_text("region = one\n")
-    with pytest.raises(UsageError, match="config cannot be read"):
-        read_store_options(S3, home)
-
-
-KEYS = "aws_access_key_id = A\naws_secret_access_key = B\n"
-# A profile that names a server for one service. `%s` is that service, such as s3.
-SERVICES = f"[default]\n{KEYS}services = own\n[services own]\n%s =\n  endpoint_url = https://nas\n"
 ACCOUNT = "AZURE_STORAGE_ACCOUNT_NAME=account"
 
 
 @pytest.mark.parametrize(
-    # The URL's scheme, the environment, the text of the config file, and a part of the error. FILE is that file's path.
+    # The URL's scheme, the environment, the text of a file, and a part of the error. FILE is that file's path.
     ("kind", "variables", "file", "expected"),
     [
-        ("s3", "", SERVICES % "s3", "names its server in a `services` section"),
-        ("s3", "", f"[default]\n{KEYS}services = own", "lacks the `services` section"),
-        ("s3", "", f"[default]\n{KEYS}s3 =\n  endpoint_url = https://nas", "an `s3` subsection"),
-        ("s3", "", "[default]\nsso_session = work", "the profile default uses sso_session"),
-        ("s3", "", "[default]\ncredential_process = vault", "uses credential_process"),
-        (
-            "s3",
-            "AWS_PROFILE=typo AWS_ACCESS_KEY_ID=A AWS_SECRET_ACCESS_KEY=B",
-            "",
-            "the profile typo is in neither",
-        ),
-        ("s3", "AWS_SESSION_TOKEN=old", f"[default]\n{KEYS}", "AWS_SESSION_TOKEN cannot be used without"),
-        ("s3", "AWS_CONTAINER_CREDENTIALS_FULL_URI=x", "", "without AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"),
-        ("s3", "AWS_WEB_IDENTITY_TOKEN_FILE=x", "", "without AWS_ROLE_ARN"),
-        ("s3", "AWS_ENDPOINT_URL=nas:9000", f"[default]\n{KEYS}", "AWS_ENDPOINT_URL is not a valid URL"),
         (
             "gs",
             "GOOGLE_APPLICATION_CREDENTIALS=FILE",
@@ -131,7 +67,7 @@ ACCOUNT = "AZURE_STORAGE_ACCOUNT_NAME=account"
     ],
 )
 def test_unusable_credentials_are_refused_by_name(kind, variables, file, expected, tmp_path) -> None:
-    """The library would ask a metadata server instead, or send the keys to Amazon."""
+    """The library would ask a metadata server instead."""
     path = tmp_path / "file"
     path.write_text(file)
     environ = {
@@ -139,33 +75,22 @@ def test_unusable_credentials_are_refused_by_name(kind, variables, file, expecte
         for name, value in (each.split("=") for each in variables.split())
     }
     with pytest.raises(UsageError, match=expected):
-        read_store_options(
-            parse(f"{kind}://b1/x"), {"HOME": str(tmp_path), "AWS_CONFIG_FILE": str(path), **environ}
-        )
+        read_store_options(parse(f"{kind}://b1/x"), {"HOME": str(tmp_path), **environ})
 
 
-def test_a_services_section_that_does_not_matter_is_accepted(tmp_path: Path) -> None:
-    """The section is about another service, or the advised variable overrides it. A profile's keys beat a container's."""
-    path = tmp_path / "config"
-    environ = {
-        "HOME": str(tmp_path),
-        "AWS_CONFIG_FILE": str(path),
-        "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI": "/x",
-    }
-    path.write_text(SERVICES % "dynamodb")
-    assert read_store_options(S3, environ) == {"access_key_id": "A", "secret_access_key": "B"}
-    path.write_text(SERVICES % "s3")
-    assert (
-        read_store_options(S3, {**environ, "AWS_ENDPOINT_URL_S3": "https://nas"})[S3_ENDPOINT]
-        == "https://nas"
-    )
-
-
-def test_missing_obstore_library_gives_the_install_command(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(sys.modules, "obstore", None)  # makes its import fail
+@pytest.mark.parametrize("library", ["obstore", "botocore"])
+def test_missing_library_gives_the_install_command(library: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delitem(sys.modules, "etcdctl_remote.backups.amazon", raising=False)
+    monkeypatch.setitem(sys.modules, library, None)  # makes its import fail
     with pytest.raises(UsageError, match="the library for s3:// is not installed") as caught:
         Bucket("s3://backups/etcd", S3)
-    assert caught.value.hint.startswith(f"{sys.executable} -m pip install 'obstore")
+    assert caught.value.hint.startswith(f"{sys.executable} -m pip install ")
+    assert "'obstore" in caught.value.hint
+
+
+def test_botocore_is_not_loaded_without_a_bucket() -> None:
+    code = "import sys, etcdctl_remote.operations.backups.list; sys.exit('botocore' in sys.modules)"
+    subprocess.run([sys.executable, "-c", code], check=True)
 
 
 class ScriptedS3(BaseHTTPRequestHandler):
@@ -208,7 +133,7 @@ class ScriptedS3(BaseHTTPRequestHandler):
 
 
 @pytest.fixture
-def keys(monkeypatch: pytest.MonkeyPatch) -> None:
+def keys(no_cloud_credentials: None, monkeypatch: pytest.MonkeyPatch) -> None:
     """Set credentials that the fake stores accept."""
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "test")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "test")

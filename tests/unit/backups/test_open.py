@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
 
 import pytest
@@ -17,13 +16,7 @@ from etcdctl_remote.errors import UsageError
 # An inventory. `%s` is the list of backup locations, in which a plain `b` is a folder beside the inventory.
 HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 10.0.0.1}\nbackup: {to: [%s]}\n'
 
-
-@pytest.fixture(autouse=True)
-def no_cloud_credentials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Hide the tester's own cloud credentials."""
-    for name in [each for each in os.environ if each.startswith(("AWS_", "GOOGLE_"))]:
-        monkeypatch.delenv(name)
-    monkeypatch.setenv("HOME", str(tmp_path))
+pytestmark = pytest.mark.usefixtures("no_cloud_credentials")
 
 
 def test_each_destination_opens_the_matching_store_type(
