@@ -74,6 +74,7 @@ class EtcdctlRemote(Program):
             from .tasks.whole_line.executor import WholeLineExecutor
 
             self.executor_class = WholeLineExecutor
+            self.collection = all_tasks()  # the line may have meant a task that is not loaded yet
         super().execute()
 
     def print_help(self) -> None:

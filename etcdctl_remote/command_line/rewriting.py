@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import pairwise
 
-from ..tasks.collection import all_tasks, tasks_up_to
+from ..tasks.collection import FAMILIES, all_tasks, tasks_up_to
 
 IMPLIED_FLAGS = {"overview": "--file", "help": "--topic", "completion": "--shell"}
 """The tasks that take bare words, and the flag that such a word gets: `help logs` means `help --topic logs`."""
@@ -27,7 +27,7 @@ def rewrite_words(words: Sequence[str]) -> list[str]:
         return early
     task, *rest = rest
     # Join `backup list` into `backup.list`; but not `certs backup`, where the second word is a task of its own.
-    if rest and f"{task}.{rest[0]}" in tasks_up_to(task).task_names and rest[0] not in all_tasks():
+    if rest and _is_in_family(task, rest[0]) and rest[0] not in all_tasks():
         task = f"{task}.{rest.pop(0)}"
     if task == "may":
         rest = _with_act_flag(rest)
@@ -36,6 +36,11 @@ def rewrite_words(words: Sequence[str]) -> list[str]:
     if early and _has_second_task(task, rest):  # the second task would not get `-i`, so change nothing
         return list(words)
     return [task, *early, *rest]
+
+
+def _is_in_family(family: str, word: str) -> bool:
+    name = f"{family}.{word}"
+    return family in FAMILIES and not word.startswith("-") and name in tasks_up_to(name).task_names
 
 
 def _flag_name(word: str) -> str:

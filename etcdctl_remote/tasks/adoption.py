@@ -217,6 +217,3 @@ def _take_backup(session: Session) -> None:
             f"{'; '.join(result.problems)}; no further member was restarted",
             "fix that and run `adopt` again, or run `adopt --undo`",
         )
-
-
-TASKS = (attach, adopt)

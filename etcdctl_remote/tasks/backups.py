@@ -5,7 +5,6 @@ from __future__ import annotations
 from datetime import UTC, datetime
 from pathlib import Path
 
-from invoke.collection import Collection
 from invoke.context import Context
 from invoke.exceptions import Exit
 
@@ -13,7 +12,6 @@ from ..engine.session.cache import work_folder
 from ..engine.session.task_policy import read_policy
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import changing_without_question, screen, user_interface
-from .schedule import backup_schedule
 
 
 @changing_without_question
@@ -198,11 +196,3 @@ def backup_prune(
     out.result(*prune_result(report, result, dry_run=dry_run))
     if result.problems:
         raise Exit(code=1)
-
-
-namespace = Collection("backup")
-namespace.add_task(backup_save, name="save", default=True)
-namespace.add_task(backup_list, name="list")
-namespace.add_task(backup_verify, name="verify")
-namespace.add_task(backup_prune, name="prune")
-namespace.add_task(backup_schedule, name="schedule")

@@ -1,56 +1,57 @@
-"""Load the task modules by name, and no more of them than a command line needs."""
+"""Find the tasks in this folder's files, and load no more of them than a command line needs.
+
+A task has the name of its function: `add_node` is `add-node`, `help_` is `help`, and `backup_list` is `backup.list`.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from functools import cache
 from importlib import import_module
+from pathlib import Path
 
 from invoke.collection import Collection
+from invoke.tasks import Task
 
-SUBJECTS = (
-    "status",
-    "deploy",
-    "backups",
-    "overview",
-    "certificates",
-    "rotate",
-    "upkeep",
-    "diagnosis",
-    "members",
-    "releases",
-    "recovery",
-    "salvage",
-    "adoption",
-    "lab",
-    "help",
-    "completion",
-)
-"""The task modules, the most used first. Each has `TASKS`, or a `namespace` with a family such as `backup.*`, or both."""
+FAMILIES = {"alarms": "list", "backup": "save", "certs": "list", "lab": None}
+"""The first words that name a family of tasks, each with the task that the word alone stands for."""
+_MOST_USED = ("status", "deploy", "check", "backups", "overview", "certificates", "rotate")
+"""The files that are tried first. This only saves time."""
 
 
 @cache
 def all_tasks() -> Collection:
-    """Load all task modules, and return their tasks."""
+    """Load all files, and return their tasks."""
     tasks = Collection("etcdctl_remote")
-    for subject in SUBJECTS:
-        _add_subject(tasks, subject)
+    for file in _files():
+        _add_tasks(tasks, file)
     return tasks
 
 
 def tasks_up_to(name: str) -> Collection:
-    """Load the modules of `SUBJECTS` until one has this task or its family. If none has, return all tasks."""
-    family = name.partition(".")[0]
+    """Load files until one has this task. If none has, return all tasks."""
     tasks = Collection("etcdctl_remote")
-    for subject in SUBJECTS:
-        _add_subject(tasks, subject)
-        if name in tasks.tasks or family in tasks.collections:
+    for file in _files():
+        _add_tasks(tasks, file)
+        if any(name in (task, *aliases) for task, aliases in tasks.task_names.items()):
             return tasks
     return all_tasks()
 
 
-def _add_subject(tasks: Collection, subject: str) -> None:
-    module = import_module(f".{subject}", __package__)
-    for task in getattr(module, "TASKS", ()):
-        tasks.add_task(task, task.name.removesuffix("_"))  # the function `help_` is the task `help`
-    if hasattr(module, "namespace"):
-        tasks.add_collection(module.namespace)
+def _files() -> Iterator[str]:
+    yield from _MOST_USED
+    yield from sorted({path.stem for path in Path(__file__).parent.glob("[a-z]*.py")} - set(_MOST_USED))
+
+
+def _add_tasks(tasks: Collection, file: str) -> None:
+    module = import_module(f".{file}", __package__)
+    for task in vars(module).values():
+        if not isinstance(task, Task) or task.__module__ != module.__name__:
+            continue
+        family, _, member = task.name.partition("_")
+        if family in FAMILIES:
+            if family not in tasks.collections:
+                tasks.add_collection(Collection(family))
+            tasks.collections[family].add_task(task, member, default=member == FAMILIES[family])
+        else:
+            tasks.add_task(task, task.name.removesuffix("_"))

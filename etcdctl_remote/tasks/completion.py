@@ -125,6 +125,3 @@ def _values(task: str, flag: str, inventory: str, last: str) -> Iterable[str]:
     name_means_node = not task.startswith(("certs.", "lab."))
     takes_node = flag in ("node", "with", "to") or (flag == "name" and name_means_node)
     return [node.name for node in cluster.nodes] if takes_node else []
-
-
-TASKS = (completion,)

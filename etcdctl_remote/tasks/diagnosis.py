@@ -172,6 +172,3 @@ def compare(context: Context, inventory: str = "", output: str = "text") -> None
     out.result(table(comparison), document(comparison))
     if not comparison.ok:
         raise Exit(code=1)
-
-
-TASKS = (diagnose, usage, compare)

@@ -19,25 +19,6 @@ from .collection import all_tasks
 from .runner.flags import command, helps
 from .runner.printed_commands import program_name
 
-GROUPS = {
-    "Start": ("init", "attach", "adopt", "check", "plan", "deploy", "destroy"),
-    "Look": (
-        "status", "overview", "health", "diagnose", "compare", "usage", "logs", "members", "versions",
-        "alarms.list", "may", "audit", "etcdctl", "monitoring",
-    ),
-    "Change": ("restart", "reboot", "start", "stop", "upgrade", "downgrade", "defrag", "compact"),
-    "Certificates": (
-        "certs.list", "rotate-certs", "certs.init", "certs.issue", "certs.export", "certs.revoke",
-        "certs.backup", "certs.restore",
-    ),
-    "Members": ("add-node", "remove-node", "replace-node", "promote", "readdress", "move-leader"),
-    "Backups": ("backup.save", "backup.list", "backup.verify", "backup.schedule", "backup.prune"),
-    "Emergencies": ("restore", "recover", "salvage", "alarms.resolve"),
-    "Lab": ("lab.up", "lab.list", "lab.down"),
-    "Help": ("help", "completion"),
-}  # fmt: skip
-"""Every task once, in the order of the manual."""
-
 VALUE_NAMES = {
     "FILE": "inventory file metrics csr crl identity key known_hosts backup",
     "NAME": "node name cluster confirm user with topic",
@@ -71,10 +52,20 @@ To learn more:
   `{program} TASK --debug`          shows each login, script and request"""
 
 
+def groups() -> dict[str, list[str]]:
+    """Return the tasks by subject, as the manual's tables of tasks list them."""
+    page = (manual() / "docs/tasks.md").read_text("utf-8")
+    return {
+        section.partition("\n")[0]: re.findall(r"^\| `(.+?)` \|", section, re.M)
+        for section in page.split("\n## ")
+        if "\n| task |" in section
+    }
+
+
 def print_tasks(program: str) -> None:
     """Print what each task does. The first steps come last, where they stay on the screen."""
     print(f"Usage: {program} TASK [FLAGS]")
-    for title, names in GROUPS.items():
+    for title, names in groups().items():
         print(f"\n{title}:")
         for name in names:
             summary = str(inspect.getdoc(all_tasks()[name])).splitlines()[0]
@@ -220,6 +211,3 @@ def help_(context: Context, topic: list[str] = []) -> None:  # noqa: B006 (`help
             f"there is no task or topic {' '.join(topic)}",
             f"did you mean `help {meant}`?" if meant else "see `help` and `help topics`",
         )
-
-
-TASKS = (help_,)

@@ -8,7 +8,6 @@ from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING
 
-from invoke.collection import Collection
 from invoke.context import Context
 
 from ..errors import UsageError
@@ -132,9 +131,3 @@ def _describe_foreign_lab(lab: Lab) -> str:
 def _lab_document(lab: Lab) -> dict[str, object]:
     nodes = {node.name: node.address for node in lab.nodes}
     return {"lab": lab.name, "inventory": str(lab.inventory), "nodes": nodes}
-
-
-namespace = Collection("lab")
-namespace.add_task(lab_up, name="up")
-namespace.add_task(lab_list, name="list")
-namespace.add_task(lab_down, name="down")

@@ -91,6 +91,3 @@ def monitoring(context: Context, out: str = "", inventory: str = "", output: str
         "→ copy the folder to Prometheus, or add job and rules to its configuration; import the dashboard in Grafana"
     )
     terminal.result("\n".join(lines), {"folder": str(written.folder), "files": list(written.names)})
-
-
-TASKS = (overview, monitoring)

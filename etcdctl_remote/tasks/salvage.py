@@ -62,6 +62,3 @@ def salvage(
 
 def _optional_path(path: str) -> Path | None:
     return Path(path).expanduser() if path else None
-
-
-TASKS = (salvage,)

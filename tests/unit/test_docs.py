@@ -11,7 +11,6 @@ import pytest
 
 from etcdctl_remote.desired.inventory import schema
 from etcdctl_remote.tasks import namespace
-from etcdctl_remote.tasks.help import GROUPS
 from tests.cluster import guide_pages
 from tests.unit.manual import inventory_keys, rows
 from tests.unit.printed_strings import strings
@@ -71,12 +70,6 @@ def flags(task):
     """Return every accepted spelling of a task's flags, and the task's parser context."""
     context = CONTEXTS[task]
     return {*context.flags, *context.flags.aliases, *context.inverse_flags}, context
-
-
-@pytest.mark.parametrize(("subject", "tasks"), GROUPS.items())
-def test_a_subject_has_one_table_with_the_tasks_of_its_help(subject, tasks):
-    section = manual("tasks.md").split(f"\n## {subject}\n")[1].split("\n#")[0]  # up to the next heading
-    assert tuple(re.findall(r"^\| `([^`]+)` \|", section, re.M)) == tasks
 
 
 @pytest.mark.parametrize("task", TASKS)

@@ -12,13 +12,13 @@ import pytest
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views.manual import render_markdown
 from etcdctl_remote.tasks import namespace
-from etcdctl_remote.tasks.help import GROUPS, look_up, print_task, sections, topics
+from etcdctl_remote.tasks.help import groups, look_up, print_task, sections, topics
 from tests.unit.program import CHECKOUT, LOADED, run
 
 
-def test_every_task_is_in_one_group():
-    """A task without a group would be missing from the help."""
-    assert sorted(name for names in GROUPS.values() for name in names) == sorted(namespace.task_names)
+def test_every_task_has_one_row_in_the_manual():
+    """A task without a row would be missing from the help."""
+    assert sorted(name for names in groups().values() for name in names) == sorted(namespace.task_names)
 
 
 @pytest.mark.parametrize(

@@ -13,10 +13,11 @@ from tests.cluster import declared_clients, drive, folders
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.timeout(900)]
 
-# These tasks refuse an outdated store. In each list, semicolons separate the commands.
+# A task that no list names runs without flags. If it has a dry run, it must refuse; otherwise it must work.
+# These commands refuse an outdated store. In each list, semicolons separate the commands.
 REFUSED = """
-add-node; adopt; adopt --undo; adopt --finish; certs.revoke --name billing; deploy; destroy; destroy --undo;
-downgrade --to 3.5; plan; promote; readdress; recover; remove-node --name n3; replace-node --name n3;
+adopt; adopt --undo; adopt --finish; certs.revoke --name billing; destroy; destroy --undo;
+downgrade --to 3.5; plan; remove-node --name n3; replace-node --name n3;
 restore --from latest; restore --undo; rotate-certs --if-needed; rotate-certs --force; rotate-certs --back;
 rotate-certs --ca; rotate-certs --passwords; upgrade --to 3.7.5
 """
@@ -27,8 +28,7 @@ restore --from latest --key /app/a
 """These tasks install nothing, and work as long as the members accept the old store's certificates."""
 # These tasks work even after the CAs were replaced.
 WORKING = """
-stop; start; health; status; members; may --node n1; check; compare; usage; alarms.list; logs; certs.list;
-etcdctl -c version; backup.save; backup.verify; backup.list; backup.prune; audit; certs.init; certs.issue --name late
+stop; start; may --node n1; etcdctl -c version; backup.save; backup.prune; certs.init; certs.issue --name late
 """
 NOT_RUN = {
     # These write only on this computer.
@@ -42,19 +42,29 @@ def parse_commands(text):
     return [command.split() for command in text.split(";")]
 
 
+def flags_of(task):
+    return {argument.name for argument in namespace[task].get_arguments()}
+
+
+def with_unlisted_tasks():
+    """Return `REFUSED` and `WORKING`, with the tasks that no list names."""
+    listed = {words[0] for text in (REFUSED, UPKEEP, WORKING) for words in parse_commands(text)} | NOT_RUN
+    unlisted = [task for task in sorted(namespace.task_names.keys() - listed) if not task.startswith("lab.")]
+    changing = [task for task in unlisted if "dry_run" in flags_of(task)]
+    others = [task for task in unlisted if task not in changing]
+    return ";".join((REFUSED, *changing)), ";".join((WORKING, *others))
+
+
 # Add what answers the task's question: `--confirm` if the task has that flag, or else `-y` if it has that one.
 def with_consent(lab, words):
-    flags = {argument.name for argument in namespace[words[0]].get_arguments()}
+    flags = flags_of(words[0])
     if "confirm" in flags:
         return [*words, "--confirm", lab.name]
     return [*words, "-y"] if "yes" in flags else words
 
 
 def test_each_task_refuses_or_installs_nothing(lab3, tmp_path):
-    # Every task is in one of the lists above.
-    listed = {words[0] for text in (REFUSED, UPKEEP, WORKING) for words in parse_commands(text)}
-    assert listed | NOT_RUN == {name for name in namespace.task_names if not name.startswith("lab.")}
-
+    refused, working = with_unlisted_tasks()
     app = {"kind": "gateway", "hosts": ["n1"], "prefix": "/app/", "reload": "true"}
     declared_clients.declare(lab3, auth=True, app=app)
     drive.deploy(lab3)
@@ -66,11 +76,11 @@ def test_each_task_refuses_or_installs_nothing(lab3, tmp_path):
     # The old folder misses new certificates and passwords.
     drive.must(lab3, "rotate-certs", "--force", "-y")
     drive.must(lab3, "rotate-certs", "--passwords", "-y")
-    run_all(lab3, old, refused=REFUSED, working=UPKEEP)
+    run_all(lab3, old, refused=refused, working=UPKEEP)
 
     # It also misses new CAs, which lock `billing` out.
     folders.run_with_confirm(lab3, "rotate-certs", "--ca", "--allow", "locks-out")
-    run_all(lab3, old, refused=UPKEEP, working=WORKING)
+    run_all(lab3, old, refused=UPKEEP, working=working)
 
     status = drive.document(old, "status")
     assert (status["state"], status["advice_codes"]) == ("healthy", ["store-outdated", "not-checked"])

@@ -5,6 +5,7 @@ The later tests check single flags of `lab.up`, `logs`, `etcdctl` and `destroy`,
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from io import StringIO
@@ -23,40 +24,15 @@ from etcdctl_remote.errors import Unreachable, UsageError
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.units import journal
+from etcdctl_remote.tasks.collection import tasks_up_to
 from etcdctl_remote.tasks.lab import lab_up
 from etcdctl_remote.tasks.runner.flags import HELP, SHORT
 from etcdctl_remote.tasks.runner.running import consent_on
 from tests import exit_codes
 from tests.simulation.fake_hosts import CannedHost, fake_session
 from tests.unit.console.streams import files, terminals
+from tests.unit.program import PROGRAM, ROOT, run
 from tests.unit.tasks.all_tasks import TASKS
-
-CHANGING_TASKS = {
-    "deploy", "start", "stop", "destroy", "rotate-certs", "certs.revoke", "restart", "upgrade", "downgrade",
-    "move-leader", "add-node", "promote", "remove-node", "replace-node", "readdress", "backup.schedule", "backup.prune",
-    "restore", "recover", "defrag", "compact", "alarms.resolve", "adopt", "reboot",
-}  # fmt: skip
-# These tasks accept --yes, although they show no plan to confirm.
-YES_WITHOUT_QUESTION = {
-    "backup.save", "backup.verify", "certs.init", "certs.issue", "certs.export", "certs.backup", "certs.restore",
-    "lab.up", "lab.down",
-}  # fmt: skip
-OTHER_TASKS = {
-    "may",
-    "check",
-    "plan",
-    "health",
-    "status",
-    "logs",
-    "audit",
-    "init",
-    "salvage",
-    "attach",
-    "lab.up",
-    "lab.list",
-    "lab.down",
-}
-
 
 EVERY_TASK = pytest.mark.parametrize("name", sorted(TASKS))
 
@@ -65,8 +41,24 @@ def flags(name: str) -> dict[str, Argument]:
     return {str(argument.name): argument for argument in TASKS[name].get_arguments()}
 
 
-def test_all_documented_tasks_exist() -> None:
-    assert CHANGING_TASKS | OTHER_TASKS | {"etcdctl", "certs.issue", "certs.export"} <= set(TASKS)
+def test_a_task_in_a_new_file_is_found_without_any_list(tmp_path: Path) -> None:
+    shutil.copytree(
+        ROOT / "etcdctl_remote", tmp_path / "etcdctl_remote", ignore=shutil.ignore_patterns("*.pyc")
+    )
+    (tmp_path / "etcdctl_remote/tasks/greetings.py").write_text(
+        "from .runner.flags import command\n"
+        "@command\ndef say_hello(context): print('hello')\n"
+        "@command\ndef backup_greet(context): print('greetings')\n"
+    )
+    done = run(
+        "backup", "greet", "say-hello", folder=tmp_path, program=PROGRAM, env={"PYTHONPATH": str(tmp_path)}
+    )
+    assert done.stdout.split() == ["greetings", "hello"], done.stderr
+
+
+def test_health_loads_only_its_own_file() -> None:
+    files = {task.__module__ for task in tasks_up_to("health").tasks.values()}
+    assert files == {TASKS["health"].__module__}
 
 
 @EVERY_TASK
@@ -83,15 +75,14 @@ def test_short_flags_mean_the_same_in_every_task(name: str) -> None:
         assert short == ([letter] if letter else []), long
 
 
-@pytest.mark.parametrize("name", sorted(CHANGING_TASKS))
-def test_every_changing_task_has_yes_and_dry_run_flags(name: str) -> None:
-    assert {"inventory", "output", "yes", "dry_run"} <= set(flags(name))
-    assert flags(name)["yes"].kind is flags(name)["dry_run"].kind is bool
-
-
-def test_only_the_expected_tasks_have_yes_and_dry_run_flags() -> None:
-    assert {name for name in TASKS if "yes" in flags(name)} == CHANGING_TASKS | YES_WITHOUT_QUESTION
-    assert {name for name in TASKS if "dry_run" in flags(name)} == CHANGING_TASKS | {"certs.init"}
+@EVERY_TASK
+def test_a_task_that_asks_has_yes_and_dry_run_flags(name: str) -> None:
+    own = flags(name)
+    ignores_yes = "yes" in own and str(own["yes"].help).startswith("has no effect")
+    if own.keys() & {"confirm", "dry_run"} or ("yes" in own and not ignores_yes):
+        assert {"inventory", "output", "yes", "dry_run"} <= set(own)
+        assert own["yes"].kind is own["dry_run"].kind is bool
+    assert not (ignores_yes and "confirm" in own)
 
 
 @EVERY_TASK
