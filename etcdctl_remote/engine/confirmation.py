@@ -1,4 +1,8 @@
-"""Check a plan and ask the operator. A yes gives the task a `ConfirmedSession`, which can execute the plan."""
+"""Check a plan and ask the operator. A yes gives the task a `ConfirmedSession`, which can execute the plan.
+
+A dry run takes the same path, up to the question. So no task leaves a check out for it. A check that has to write asks
+`session.ui.skips`, which names it in the result.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +15,7 @@ from typing import Generic, TypeVar, cast
 from ..errors import mark_unchanged
 from ..observed.state import ClusterState
 from ..plan.confirmed import ConfirmedPlan
+from ..plan.key_uploads import refuse_recorded
 from ..plan.permit import refuse_closed_gates
 from ..plan.step import Plan
 from ..plan.unsafe_starts import planned_copies, unsafe_start
@@ -47,7 +52,9 @@ def confirm_and_execute(
     """
     refuse_unfinishable(session, plan, state)
     refuse_unreachable_peers(session, state, plan, dry_run=consent.dry_run)
+    refuse_recorded(session.fleet, plan)  # if sudo would record a private key that we upload
     if consent.dry_run:
+        consent.refuse_other_name()
         return None
     if plan or plan.dangers:  # a plan without steps is false
         consent.obtain(plan)
@@ -63,12 +70,9 @@ def confirm_and_execute(
         return Executed(cast(T, None))
 
 
-def check_dry_run(session: Session, plan: Plan, state: ClusterState) -> None:
-    """Test that restarted members could reconnect, for a dry run that ends before `confirm_and_execute`.
-
-    A closed gate is no refusal here, so that `plan` also shows the differences while a member is down.
-    """
-    refuse_unreachable_peers(session, state, plan, dry_run=True)
+def check_reconnection(session: Session, plan: Plan, state: ClusterState, *, tell: bool = False) -> None:
+    """Only test that restarted members could reconnect. With `tell`, a test that passes is reported too."""
+    refuse_unreachable_peers(session, state, plan, dry_run=tell)
 
 
 def refuse_unfinishable(session: Session, plan: Plan, state: ClusterState) -> None:

@@ -56,6 +56,8 @@ class Scope:
     """The archive cache on this computer, for checking that the inventory's version is available."""
     part: Callable[[str, int], AbstractContextManager[Sent]] = ignore_progress
     """Shows the progress of a slow part, given its title and item count. Yields a callback for finished items."""
+    skips: Callable[[str], bool] = lambda check: False
+    """Says whether to leave out a check that writes a file or opens a port, as a dry run does."""
 
 
 def run(
@@ -72,7 +74,7 @@ def run(
     for name in scope.joining.keys() & facts.keys():
         findings += room_to_join(cluster, facts[name], scope.joining[name])
     to_lint = {name: host for name, host in facts.items() if name in scope.units}
-    if to_lint:
+    if to_lint and not scope.skips("whether systemd accepts the new unit"):
         with scope.part("verify the systemd unit", len(to_lint)) as sent:
             findings += lint(cluster, generation, fleet, to_lint, progress_counter(sent))
     if scope.network and facts and not _lacks_cluster_ca(cluster, generation, facts.values()):
@@ -97,7 +99,7 @@ def _check_network(
         name: replace(host_facts, etcd_on_other_ports=scope.moving) for name, host_facts in facts.items()
     }
     with scope.part("test the connections between the hosts", len(list(among(cluster, facts)))) as sent:
-        probed = probe(cluster, generation, fleet, facts, progress_counter(sent))
+        probed = probe(cluster, generation, fleet, facts, progress_counter(sent), scope.skips)
     facts = _with_firewalls(fleet, facts, probed.trials)
     return [*network_findings(cluster, generation, facts, probed), *latency(cluster, probed.trips)]
 

@@ -7,7 +7,7 @@ SSH to a TLS server on this computer. Nothing is written or installed on the hos
 from __future__ import annotations
 
 import threading
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 
@@ -48,7 +48,13 @@ class Listeners:
                 resource.close()
 
 
-def open_listeners(host: Host, cluster: ClusterSpec, facts: Facts, contexts: Contexts | None) -> Listeners:
+def open_listeners(
+    host: Host,
+    cluster: ClusterSpec,
+    facts: Facts,
+    contexts: Contexts | None,
+    skips: Callable[[str], bool] = lambda check: False,
+) -> Listeners:
     """Open each port of a node that is free and that etcd is not about to use.
 
     `contexts` are the node's TLS contexts. Without them the ports accept TCP, but answer nothing.
@@ -82,6 +88,9 @@ def open_listeners(host: Host, cluster: ClusterSpec, facts: Facts, contexts: Con
         listeners.unprobed_reasons |= dict.fromkeys(
             free_ports, "the test needs systemd-socket-activate, which is not installed"
         )
+        return listeners
+    if free_ports and skips("whether connections reach the ports on which no etcd listens yet"):
+        listeners.unprobed_reasons |= dict.fromkeys(free_ports, "a dry run opens no port")
         return listeners
     sockets = {kind: _sockets(cluster, host.name, kind, port) for kind, port in free_ports.items()}
     can_forward = "systemd-socket-proxyd" in facts.optional_commands

@@ -74,10 +74,11 @@ def probe(
     fleet: Fleet,
     facts: Mapping[str, Facts],
     on_done: Callable[[], None] = lambda: None,
+    skips: Callable[[str], bool] = lambda check: False,
 ) -> Probe:
     """Test every connection between the nodes that we have facts of. Takes about 0.3 s, and 2 s more if some fail.
 
-    `on_done` is called after each connection.
+    `on_done` is called after each connection. If `skips` says so, only the ports of running members are tested.
     """
     hosts = {name: host for name, host in fleet.hosts.items() if name in facts}
     tls_contexts = contexts(generation, hosts)
@@ -103,7 +104,7 @@ def probe(
 
     conns = list(among(cluster, hosts))
     with_tls, without_tls = split(conns, list(hosts))
-    network = _Network(cluster, fleet, hosts, facts)
+    network = _Network(cluster, fleet, hosts, facts, skips)
     result = network.test(with_tls, tls_contexts, try_tls)
     if without_tls:
         result |= network.test(without_tls, tls_contexts={}, attempt=try_tcp)
@@ -127,6 +128,7 @@ class _Network:
     fleet: Fleet
     hosts: Mapping[str, Host]
     facts: Mapping[str, Facts]
+    skips: Callable[[str], bool]
 
     def test(
         self, conns: Sequence[Connection], tls_contexts: Mapping[str, Contexts], attempt: Attempt
@@ -171,7 +173,9 @@ class _Network:
         ports = {"client": self.cluster.ports.client, "peer": self.cluster.ports.peer}
 
         def open_one(host: Host) -> Listeners:
-            return open_listeners(host, self.cluster, self.facts[host.name], tls_contexts.get(host.name))
+            return open_listeners(
+                host, self.cluster, self.facts[host.name], tls_contexts.get(host.name), self.skips
+            )
 
         answers = self.fleet.spread(self.hosts, open_one, HOSTS)
         listeners: dict[str, Listeners] = {}

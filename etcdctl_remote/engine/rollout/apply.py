@@ -15,6 +15,7 @@ from ...preflight import checks, unit
 from ...releases.acquire import Archive, acquire_for_hosts, check_availability, placeholder_archive
 from ...releases.distribution import Source, choose_packages
 from ..session.cache import cache_dir
+from ..session.laptop_clock import refuse_undated
 from ..session.session import ConfirmedSession, Session
 from .checks.member_list import moving_voters
 from .checks.safety import refuse_unsafe
@@ -68,7 +69,7 @@ def with_archives(
 
 
 def check(session: Session, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
-    """Refuse a plan that would fail: test its certificates, hosts, network and settings. Not for a dry run."""
+    """Refuse a plan that would fail: test its certificates, hosts, network and settings."""
     check_leaves(session, desired, state, plan)
     _refuse_unready(session, desired, state, plan)
 
@@ -80,6 +81,15 @@ def check_leaves(session: Session, desired: DesiredState, state: ClusterState, p
     """
     if not desired.generation.pending_requests:
         refuse_rejected_leaves(session, desired, state, switched_members(plan), restarted_members(plan))
+    check_signable(session, desired)
+
+
+def check_signable(session: Session, desired: DesiredState) -> None:
+    """Refuse new certificates that a wrong clock has dated. An encrypted or external CA is asked only after the yes."""
+    if desired.generation.unsaved_changes:
+        refuse_undated(desired.generation, session.observer.last_seen.hosts)
+    if desired.generation.pending_requests:
+        session.ui.skips("whether the CA signs the new certificates, and the members accept them")
 
 
 def sign_certificates(session: Session, desired: DesiredState) -> DesiredState:
@@ -120,6 +130,7 @@ def _refuse_unready(session: Session, desired: DesiredState, state: ClusterState
         network=not state.formed or members_move,  # formed: it has had a leader
         moving=members_move,
         units=unit.customised_nodes(desired.cluster, with_new_unit),
+        skips=session.ui.skips,
     )
     checks.refuse_failing(desired.cluster, desired.generation, session.fleet, scope)
     refuse_recorded(session.fleet, plan)  # if sudo would record a private key that we upload
@@ -183,6 +194,8 @@ def acquire_archives(
     if dry_run:
         missing_releases = (_availability_error(session, version, arch) for arch in sorted(lacking))
         refuse_mistakes(filter(None, missing_releases))
+        if lacking and not release.archive:
+            session.ui.skips(f"whether the download of etcd {version} has the right checksum")
         return {arch: placeholder_archive(release, version, arch) for arch in lacking}
     by_arch: dict[str, Archive] = {}
     errors: list[UsageError] = []

@@ -46,6 +46,8 @@ class Consent:
     asker: Asker
     yes: bool = False
     dry_run: bool = False
+    only_differences: bool = False
+    """Whether this dry run is `plan`, which shows the differences even if they could not be applied now."""
     cluster: str = ""
     inventory: Path = Path()
     """The inventory's path, for messages."""
@@ -69,8 +71,7 @@ class Consent:
             return False
         plan = self.extend(plan)
         self.show(plan)
-        if self.confirm:
-            self._refuse_other_name()
+        self.refuse_other_name()
         unexpected = self._unexpected_dangers(plan)
         if unexpected and not self.asker.present:
             raise self._refusal(plan, unexpected)
@@ -115,9 +116,9 @@ class Consent:
         flags = " ".join(filter(None, (f"--confirm {self.cluster}", allow, *plan.limiting_flags)))
         return f"to confirm, give {flags} (--yes is not enough)"
 
-    def _refuse_other_name(self) -> None:
+    def refuse_other_name(self) -> None:
         """Refuse a --confirm that names another cluster: most likely, this is the wrong inventory."""
-        if self.confirm != self.cluster:
+        if self.confirm not in ("", self.cluster):
             raise UsageError(
                 f"--confirm {self.confirm} is not the cluster's name: the task has read {self.inventory}, "
                 f"which holds the cluster {self.cluster}",

@@ -32,3 +32,11 @@ class UserInterface:
     """Shows, when the session ends, the cluster's unfinished changes, such as a CA replacement. None skips that report."""
     work_left: list[Plan] = field(default_factory=list)
     """Collects work that this run left undone, such as updating the shared store. The task shows it, and exits with 1."""
+    skipped_checks: list[str] | None = None
+    """In a dry run, collects the checks that it leaves out. None in a real run."""
+
+    def skips(self, check: str) -> bool:
+        """Whether a check that has to write is left out, as in a dry run. The result then names it."""
+        if self.skipped_checks is not None:
+            self.skipped_checks.append(check)
+        return self.skipped_checks is not None

@@ -87,6 +87,7 @@ def take_over(
     if not adoption:
         return _save_certificates(session, consent, generation) if generation.unsaved_changes else adoption
     adoption = with_package_warnings(adoption, cluster, session.fleet)
+    session.ui.skips("whether etcd starts with the new unit and settings")  # the trial needs the first steps
 
     def adopt_members(session: ConfirmedSession) -> None:
         certificates.save(session, generation)

@@ -82,7 +82,8 @@ def _switch_at_once(session: Session, consent: Consent, generation: Generation, 
     state = apply.observe(session, desired)
     refuse_wrong_clock(state)
     planned = preface.then(with_signing_notes(plan(desired, state), desired))
-    if not (consent.dry_run or generation.pending_requests):
+    apply.check_signable(session, desired)
+    if not generation.pending_requests:
         refuse_invalid_leaves(desired, state)
     install = partial(_install_new_ca, desired=desired, state=state, planned=planned)
     # No canary (a client that keeps writing, to measure the disruption): it could not connect with an expired CA.

@@ -115,6 +115,7 @@ def _pass_through_states(
     applications, route, plan = _plan_route(cluster, state, applications, requested, user_plan)
     if first.auth_secrets != stored.auth_secrets:
         plan = plan.with_notes([NEW_SECRETS])
+    _check_first_state(session, state, route)
 
     def enter_states(session: ConfirmedSession) -> Generation:
         if not (stored.rotation or cluster.pki.external):
@@ -131,7 +132,17 @@ def _pass_through_states(
         if route.stops_early:  # end the task, and name the applications to update
             applications.refuse_lockout(executed.result)
         _conclude(session, applications, stored, executed.result)
-    return plan
+    return replace(plan, incomplete=True) if consent.dry_run and route.stops_early else plan
+
+
+def _check_first_state(session: Session, state: ClusterState, route: Transition) -> None:
+    """Test the certificates of the first state before the question. Each later state is tested when it begins."""
+    first = DesiredState(session.cluster, route.states[0])
+    apply.check_leaves(session, first, state, _plan_state(first, state))
+    if len(route.states) > 1:
+        session.ui.skips("whether the members accept the certificates of the later states")
+    if session.cluster.pki.shared:
+        session.ui.skips("whether `pki.shared.at` takes the new CA")
 
 
 def _plan_route(

@@ -16,7 +16,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
-from ...engine.confirmation import check_dry_run, confirm_and_execute, refuse_unfinishable
+from ...engine.confirmation import check_reconnection, confirm_and_execute, refuse_unfinishable
 from ...engine.rollout import apply, planner, switch_certificates
 from ...engine.rollout.checks.quorum_refusals import lost_quorum
 from ...engine.rollout.desired_state import DesiredState, as_paths
@@ -75,9 +75,6 @@ def revoke(session: Session, consent: Consent, options: RevokeOptions) -> Plan:
     if planned and needs_sealed_key:
         planned = replace(planned, notes=tuple(dict.fromkeys((*planned.notes, ENCRYPTED_KEY_NOTE))))
     coverage = [_coverage(session, options.name, targets)] if options.name else []
-    if consent.dry_run:
-        check_dry_run(session, planned, state)
-        return planned.with_notes(coverage)
 
     def install_lists(session: ConfirmedSession) -> Plan:
         signed, signed_plan = desired, planned
@@ -94,11 +91,14 @@ def revoke(session: Session, consent: Consent, options: RevokeOptions) -> Plan:
         apply.converge(session, signed, state, signed_plan)
         return signed_plan
 
+    is_installed = not planned
     if planned:
         apply.check(session, desired, state, planned)
         if executed := confirm_and_execute(session, consent, planned, state, install_lists):
             planned = executed.result
-    elif options.crl:  # the nodes have the list already; only the store lacks it
+    if consent.dry_run:  # with an obstacle, the real run fails after its last step
+        return replace(planned.with_notes(coverage), incomplete=planned.incomplete or obstacle is not None)
+    if options.crl and is_installed:  # the nodes have the list already; only the store lacks it
         session.certs.save(after)
     verify_revocation(session, session.certs.load() or after, targets)
     if planned and coverage:  # the notes of an empty plan are shown with its result
@@ -121,7 +121,7 @@ def _obstacle_to_restarts(session: Session, planned: Plan, state: ClusterState) 
         return None
     try:
         refuse_unfinishable(session, planned, state)
-        check_dry_run(session, planned, state)
+        check_reconnection(session, planned, state)
     except Refused as refusal:
         return refusal
     return None

@@ -52,8 +52,7 @@ def roll_back(session: Session, consent: Consent) -> Plan:
     title = f"roll back to the previous certificates of {cluster.name}"
     plan = replace(plan, title=title).then(_trust_changes(current, desired.generation))
     plan = plan.with_dangers(_lockouts(holders(session.certs.store().root, current, now), desired.generation))
-    if not consent.dry_run:
-        refuse_rejected_leaves(session, desired, state, tuple(plan.hosts))
+    refuse_rejected_leaves(session, desired, state, tuple(plan.hosts))
 
     def install_former(session: ConfirmedSession) -> None:
         apply.save_and_execute(session, desired, state, plan)

@@ -64,10 +64,11 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
         return expired_ca.replace_expired_ca(session, consent, stored)
 
     planned = with_signing_notes(plan(desired, state, now), desired)
-    if not (consent.dry_run or desired.generation.pending_requests):
-        sudo_log_check = start_in_background(refuse_recorded, session.fleet, planned)  # would sudo log a key?
+    sudo_log_check = start_in_background(refuse_recorded, session.fleet, planned)  # would sudo log a key?
+    apply.check_signable(session, desired)
+    if not desired.generation.pending_requests:
         refuse_rejected_leaves(session, desired, state, tuple(planned.hosts))
-        sudo_log_check.result()
+    sudo_log_check.result()
     install = partial(_install_leaves, desired=desired, state=state, planned=planned, now=now)
     if planned and (executed := confirm_and_execute(session, consent, planned, state, install)):
         return executed.result

@@ -25,7 +25,7 @@ def refuse_different(
         if name in comparison.serving and name != leaving
     }
     if not_compared and dry_run:
-        session.ui.tell(f"a dry run cannot compare the data of {', '.join(not_compared)}; the real run does")
+        session.ui.skips(f"whether the data of {', '.join(not_compared)} agrees with the others'")
     elif not_compared:
         fix = "fix that, then run the task again. If this computer lacks space, set XDG_CACHE_HOME to another folder"
         raise mark_unchanged(

@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 
-from ...engine.confirmation import check_dry_run, confirm_and_execute
+from ...engine.confirmation import check_reconnection, confirm_and_execute
 from ...engine.rollout import apply, planner
 from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.plan_notes import open_metrics, with_signing_notes
@@ -97,12 +97,13 @@ def _check_and_confirm(
 ) -> Plan:
     """Test the hosts and the network, ask the operator, and run `procedure`. Return the plan as it was shown."""
     refuse_diverging_start(session, state, plan)
-    if consent.dry_run:
-        check_dry_run(session, plan, state)
+    if consent.only_differences:
+        check_reconnection(session, plan, state, tell=True)
         return plan
     if not plan:
         # The run that started the cluster may have been killed before it recorded the cluster's ID.
-        session.certs.record_formed(desired.generation, state)
+        if not consent.dry_run:
+            session.certs.record_formed(desired.generation, state)
         return plan
     with naming_other_units(session, state):
         apply.check(session, desired, state, plan)

@@ -146,10 +146,15 @@ def run_preflight(
             cluster,
             desired.generation,
             fleet,
-            checks.Scope(units=unit.customised_nodes(cluster, turnover.joining), joining=download_sizes),
+            checks.Scope(
+                units=unit.customised_nodes(cluster, turnover.joining),
+                joining=download_sizes,
+                skips=session.ui.skips,
+            ),
             cleared=(*turnover.leaving, *with_misplaced_data) if turnover.leaving else (),
             leaving={*turnover.leaving, *down} - set(turnover.joining),
         )
+    apply.check_signable(session, desired)
     refuse_unstartable(session, desired, state, turnover.joining)
 
 

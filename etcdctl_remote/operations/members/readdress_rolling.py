@@ -95,7 +95,7 @@ def move_one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
         if move.during != move.after:
             _drop_former_addresses(replace(session, cluster=move.after).allowing(WriteFiles))
 
-    if plan and not consent.dry_run:
+    if plan:
         apply.check(moving_session, desired, state, plan)
     confirm_and_execute(moving_session, consent, plan, state, move_members)
     return plan

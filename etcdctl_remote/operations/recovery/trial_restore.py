@@ -35,6 +35,7 @@ def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> D
     except (NoRoom, Refused):
         if not dry_run and any(host.unit.running for host in site.state.hosts.values()):
             raise
+        session.ui.skips("whether the backup passes a test restore")
         return None
     expected = source.content
     if expected and manifest and manifest.version != str(version):  # another version may hash differently

@@ -65,9 +65,8 @@ def reinstall(session: Session, consent: Consent) -> Plan:
     package_notes = package_warnings(cluster, session.fleet)
     deploying = deploy.with_notes(planner.plan(desired, cleared), session, desired, cleared, package_notes)
     plan = Plan(deploying.title).with_dangers([_danger(others)]).then(stopping).then(moving).then(deploying)
-    if not consent.dry_run:
-        host_checks = checks.Scope(network=False, ignored=dict.fromkeys(moving.hosts, IN_THE_WAY))
-        checks.refuse_failing(cluster, desired.generation, session.fleet, host_checks)
+    host_checks = checks.Scope(network=False, ignored=dict.fromkeys(moving.hosts, IN_THE_WAY))
+    checks.refuse_failing(cluster, desired.generation, session.fleet, host_checks)
 
     def clear_and_deploy(session: ConfirmedSession) -> None:
         signed = apply.sign_certificates(session, desired)  # `desired` with its final certificates

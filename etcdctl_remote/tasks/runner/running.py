@@ -163,7 +163,9 @@ def run_and_report(
         ui = replace(user_interface(out, broadcast(numbers, canary)), canary=flags.canary)
         if quiet:
             ui = replace(ui, tell=lambda line: None, unfinished=None)
-        policy = replace(policy, mode="read") if flags.dry_run else policy
+        if flags.dry_run:
+            policy = replace(policy, mode="read")
+            ui = replace(ui, skipped_checks=[])
         arguments = {**flags.for_journal, **(journal_flags or {})}
         with open_session(
             path, policy, ui=ui, arguments=arguments, needs=[operation, _run_with_parts]
@@ -180,7 +182,7 @@ def run_and_report(
     if quiet and nothing_to_do and flags.output != "json":
         return
     if flags.dry_run:
-        show_dry_run(out, plan, flags)
+        show_dry_run(out, plan, flags, ui.skipped_checks or ())
     else:
         outcome = on_success if isinstance(on_success, str) else on_success(plan)
         finish(out, plan, outcome, canary.report, canary.stopped, shown_notes=shown_notes)
@@ -328,18 +330,30 @@ def consent_on(
     return Consent(show, TerminalAsker(out), yes=yes, dry_run=dry_run)
 
 
-def show_dry_run(out: Output, plan: Plan, flags: ChangeFlags) -> None:
+def show_dry_run(out: Output, plan: Plan, flags: ChangeFlags, skipped_checks: Iterable[str] = ()) -> None:
     """Show the plan of a dry run. A pipe gets the diffs too, unless a stage is outlined (shown by its title only)."""
     is_outlined = any(stage.outlined for stage in plan.stages)
     is_pipe = not out.width
     diffs = flags.diff or (is_pipe and not is_outlined)
-    show_plan(out, plan, diffs=diffs, confirmed=bool(flags.confirm))
+    skipped = list(dict.fromkeys(skipped_checks))
+    plan = plan.with_notes(f"only the real run checks {check}" for check in skipped)
+    show_plan(out, plan, diffs=diffs, confirmed=bool(flags.confirm), fields={"skipped_checks": skipped})
 
 
-def show_plan(out: Output, plan: Plan, *, diffs: bool = True, confirmed: bool = False) -> None:
+def show_plan(
+    out: Output,
+    plan: Plan,
+    *,
+    diffs: bool = True,
+    confirmed: bool = False,
+    fields: Mapping[str, object] | None = None,
+) -> None:
     """Show a plan as the result. Exit 1 if the plan would leave a member out or unhealthy."""
     from ...console.run.plans import PlanView, document
 
-    out.result(PlanView(plan, diffs, explains_confirm=not confirmed, lists_codes=True), document(plan))
+    out.result(
+        PlanView(plan, diffs, explains_confirm=not confirmed, lists_codes=True),
+        {**document(plan), **(fields or {})},
+    )
     if plan.incomplete:
         raise Exit(code=1)

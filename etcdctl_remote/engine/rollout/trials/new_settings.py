@@ -74,6 +74,8 @@ def refuse_unstartable(
     version = str(desired.cluster.version)
     able_hosts = [name for name, host in state.hosts.items() if version in host.releases and host.user_exists]
     places = {name: name if name in able_hosts else able_hosts[0] for name in names if able_hosts}
+    if places and session.ui.skips("whether etcd starts with the new unit and settings"):
+        return
     trials: dict[str, list[TrialStart]] = {}
     for step in trial_starts(desired, state, tuple(places), places):
         trials.setdefault(step.host, []).append(step)

@@ -67,7 +67,7 @@ class MemberHosts(ABC):
         return plan
 
     def preflight(self, session: Session, state: ClusterState, plan: Plan, turnover: Turnover) -> None:
-        """Run the checks that a dry run leaves out."""
+        """Check the hosts, the network and the settings, before the question."""
         return
 
     def plan_and_apply(

@@ -42,7 +42,10 @@ def plan_revocation(deployment: Deployment, serial: str = UNKNOWN_SERIAL) -> Pla
     )
 
 
-def test_unknown_serial_is_revoked_if_no_other_changes_are_pending(tmp_path: Path) -> None:
+def test_unknown_serial_is_revoked_if_no_other_changes_are_pending(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    skip_host_checks(monkeypatch)
     deployment = new_deployment(tmp_path)
     plan = plan_revocation(deployment)
     assert set(plan.hosts) == {"n1", "n2", "n3"}
@@ -250,8 +253,11 @@ def test_revoking_an_unknown_serial_requires_the_cluster_name(
     )
 
 
-def test_deploy_replaces_an_unreadable_revocation_list(tmp_path: Path) -> None:
+def test_deploy_replaces_an_unreadable_revocation_list(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """An unreadable list locks every client out, so the deploy repairs it instead of refusing."""
+    skip_host_checks(monkeypatch)
     deployment = new_deployment(tmp_path)
     install_revocations(deployment, "abc")
     change_pki_file(deployment.world, "n2", "ca.crl", sha256="0" * 64, content=b"garbage")
