@@ -10,10 +10,11 @@ import re
 from collections.abc import Iterator
 from dataclasses import asdict
 
-from .model import ClientSpec, ClusterSpec
+from .model import ClientSpec, ClusterSpec, NodeSpec
 
 HASHED = "#"  # the prefix of a hashed value
 RECIPIENT = "pki.shared.recipients."  # the prefix of the key for each operator's public key
+ADDRESS = "addresses."  # the prefix of the key for each node's address
 _PLAIN = re.compile(r"[0-9.]+[a-z]{0,2}|true|false")  # values that cannot be private, such as 30m
 
 
@@ -33,11 +34,32 @@ def summary(cluster: ClusterSpec) -> dict[str, str]:
         **{f"listen.{name}": _hashes(*value) for name, value in asdict(cluster.listen).items()},
         **{f"service.{name}": _hashes(*value) for name, value in cluster.service.items()},
         **{f"nodes.{node.name}": "listed" for node in cluster.nodes},
+        **{
+            address_key(node.name, written_address(node)): "listed"
+            for node in cluster.nodes
+            if written_address(node)
+        },
         **{f"clients.{client.name}": _access(client) for client in cluster.clients},
         **{recipient_key(recipient): "listed" for recipient in recipients},
         **dict(_settings(cluster)),
     }
     return {key: value for key, value in values.items() if value}
+
+
+def written_address(node: NodeSpec) -> str:
+    """Return the address at which others reach a node; empty if its host reports it, because no inventory then outdates."""
+    is_looked_up = node.interface or node.dns_name
+    return node.advertise or ("" if is_looked_up else node.address or "")
+
+
+def address_key(node: str, address: str) -> str:
+    """Give each address of a node a key of its own. So the record keeps those that the node has left."""
+    return f"{ADDRESS}{node}.{_hashes(address.lower())}"
+
+
+def node_of_address(key: str) -> str:
+    """Name the node of an `address_key`; empty for any other key."""
+    return key.removeprefix(ADDRESS).rpartition(".")[0] if key.startswith(ADDRESS) else ""
 
 
 def recipient_key(recipient: str) -> str:

@@ -13,20 +13,28 @@ from .remedies import Remedy, wording_on
 def inventory_cluster_id(state: ClusterState, nodes: int) -> int | None:
     """Return the id of the inventory's cluster. None if that cannot be decided, or only one cluster responds.
 
-    A cluster is a candidate if it is healthy on a majority of the inventory's `nodes`, or if one of its hosts has its id in
-    the marker, the file that says which member a host became. Two candidates mean one cluster from before a recovery and
-    one from after it. Only their keys show which is in use, so neither is chosen.
+    Two own ids mean one cluster from before a recovery and one from after it. Only their keys show which is in use, so
+    neither is chosen.
     """
     if len(state.cluster_ids) < 2:
         return None
+    candidates = own_cluster_ids(state, nodes)
+    return candidates.pop() if len(candidates) == 1 else None
+
+
+def own_cluster_ids(state: ClusterState, nodes: int) -> set[int]:
+    """Return the ids that respond and may be the inventory's cluster. Any other is a stranger's.
+
+    Such a cluster is healthy on a majority of the inventory's `nodes`, or one of its hosts has its id in the marker, the
+    file that says which member a host became.
+    """
     hosts = state.hosts.values()
     as_marked = {
         host.cluster_id for host in hosts if host.marker and host.marker.cluster_id == host.cluster_id
     }
     serving = Counter(host.cluster_id for host in state.serving.values())
     on_majority = {id for id, count in serving.items() if count >= quorum(nodes)}
-    candidates = (as_marked & set(state.cluster_ids)) | on_majority
-    return candidates.pop() if len(candidates) == 1 else None
+    return {id for id in state.cluster_ids if id in as_marked | on_majority}
 
 
 def several_clusters(state: ClusterState) -> str:

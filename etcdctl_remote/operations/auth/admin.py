@@ -11,11 +11,13 @@ from contextlib import closing
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import partial
+from ssl import SSLContext
 from typing import cast
 
 from ...desired.inventory.model import ClusterSpec
 from ...engine.rollout.checks.release import release_of
 from ...engine.rollout.lost_certificates import require_certificates
+from ...engine.session.contact import Contact
 from ...engine.session.session import Session
 from ...errors import Failed, Refused, error_text
 from ...etcd_api.gateway import ERRORS, Denied, Gateway, MemberApi, Token, close_on_failure
@@ -26,6 +28,7 @@ from ...observed.clients import accounts
 from ...observed.clients.accounts import Accounts
 from ...observed.connectivity.attempt import open_tunnel
 from ...observed.member import auth
+from ...observed.member.answers import MemberConnections
 from ...observed.state import ClusterState, HostState
 from ...pki.authority import Credential
 from ...pki.clients.issued import issued_under, read_register
@@ -64,6 +67,7 @@ class Admin:
     accounts: Accounts
     absent_old_members: Callable[[], tuple[str, ...]] = tuple
     """Names the members that may still run 3.4, if no member of that version can take our requests."""
+    caller: Caller = Caller(None)
 
     def stages(self, title: str, changes: Iterable[Change]) -> tuple[Stage, ...]:
         """Return one stage that makes these changes, or no stage if there are no changes."""
@@ -160,12 +164,27 @@ def find_root_access(
     return None
 
 
+def observing_as(session: Session, caller: Caller) -> Session:
+    """Return a session that asks the members as this caller. `etcdctl` on the hosts keeps their own certificates."""
+    generation = require_certificates(session)
+
+    def context(node: str, speaks: str) -> SSLContext | None:
+        of_node = session.certs.tls_context(node, speaks)  # None for http
+        return (
+            tls.verifying_context(caller.certificate, generation, speaks)
+            if of_node and caller.certificate
+            else of_node
+        )
+
+    return replace(session, contact=Contact(MemberConnections(context, lambda: caller.login)))
+
+
 def _try_callers(session: Session, node: str, callers: Iterable[Caller], logins: Collection[Login]) -> Admin:
     for caller in callers:
         open_connection = partial(connect, session, node, caller)
         try:
             with closing(open_connection()) as etcd:
-                return Admin(node, open_connection, accounts.read(etcd, logins))
+                return Admin(node, open_connection, accounts.read(etcd, logins), caller=caller)
         except Denied:
             continue
     cluster = session.cluster

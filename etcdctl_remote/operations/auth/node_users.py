@@ -2,13 +2,14 @@
 
 Dangers, and what is done about them:
 - A task that is denied half-way leaves a member removed or a restore unfinished: users are created before any change.
+- The task may have the wrong cluster, or be refused for another reason: it is tried as a dry run first, as root.
 - An application may use the same certificate as an adopted node: that name never gets the role root
   (see `pki.shared_secrets`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
@@ -16,10 +17,13 @@ from ...engine import tokens
 from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout.pending_change import writes_note
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
+from ...engine.session import histories
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
-from ...errors import Refused
+from ...errors import Problem, Refused, UsageError
+from ...etcd_api.responses import DENIAL
 from ...observed.member import auth
+from ...observed.member.matching import member_of
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
@@ -42,11 +46,19 @@ def plan_missing(
     session: Session, state: ClusterState, generation: Generation, nodes: Collection[str]
 ) -> Plan:
     """Plan to create the users that these nodes lack, if auth is on. NoRootAccess if nothing here may do that."""
-    title = f"give etcdctl-remote access to {session.cluster.name}"
+    return _plan(session, _find_root_access(session, state, generation), generation, nodes)
+
+
+def _find_root_access(session: Session, state: ClusterState, generation: Generation) -> admin.Admin | None:
     if not (state.denied or tokens.auth_seen_enabled(session)):
-        return Plan(title)
-    logins = [generation.login] if generation.login else []
-    root_access = admin.find_root_access(session, state, logins)
+        return None
+    return admin.find_root_access(session, state, [generation.login] if generation.login else [])
+
+
+def _plan(
+    session: Session, root_access: admin.Admin | None, generation: Generation, nodes: Collection[str]
+) -> Plan:
+    title = f"give etcdctl-remote access to {session.cluster.name}"
     if root_access is None or not root_access.accounts.enabled:
         return Plan(title)
     changes = plan_grants(accounts(generation, nodes), root_access.accounts)
@@ -62,22 +74,45 @@ def with_missing_users(
     return replace(plan, stages=(*plan.stages[:after_note], *users, *plan.stages[after_note:]))
 
 
-def create_before_task(session: Session, consent: Consent) -> None:
-    """Create the members' missing users in a separate plan, because nothing can be observed without them.
+def create_before_task(session: Session, consent: Consent, rehearse: Callable[[Session], object]) -> None:
+    """Create the members' missing users in a separate plan, because the task's own steps and checks need them.
 
-    If that is impossible, only warn: a task that needs these users refuses later.
+    `rehearse` runs the task as a dry run, so that its refusals come first. If the users cannot be created, only warn: a
+    task that needs them refuses later.
     """
     generation = session.certs.readable()
     if generation is None or not _detect_auth(session):
         return
     state = observe_stable(session, within=SHORT_SETTLE)
     try:
-        plan = plan_missing(session, state, generation, members(generation, session.cluster))
+        root_access = _find_root_access(session, state, generation)
+        plan = _plan(session, root_access, generation, _listed(session, state, generation))
     except Refused as problem:
         session.ui.tell(f"warning: {problem.message}: {problem.hint}")
         return
-    if plan and not confirm_and_execute(session, consent, plan, state):  # false in a dry run
+    if not (plan and root_access):
+        return
+    _refuse_as_task_would(admin.observing_as(session, root_access.caller), rehearse)
+    if not confirm_and_execute(session, consent, plan, state):  # false in a dry run
         session.ui.tell(f"without --dry-run, this task would first {'; '.join(map(str, plan.steps))}")
+
+
+def _listed(session: Session, state: ClusterState, generation: Generation) -> list[str]:
+    """Name the nodes that need a user now. One that the member list lacks gets it when it joins."""
+    cluster = session.cluster
+    names = members(generation, cluster)
+    return [name for name in names if not state.members or member_of(cluster, state, cluster.node(name))]
+
+
+def _refuse_as_task_would(as_root: Session, rehearse: Callable[[Session], object]) -> None:
+    """Raise what the task would raise, unless the missing users may be the cause."""
+    try:
+        rehearse(as_root)
+    except Problem as problem:
+        said = " ".join((problem.message, *problem.hosts.values()))  # they quote etcd
+        is_denied = as_root.observer.last_seen.denied or problem.code == "auth-denied" or DENIAL.search(said)
+        if problem.code == histories.CODE or (isinstance(problem, Refused | UsageError) and not is_denied):
+            raise
 
 
 def create_after_rebuild(session: ConfirmedSession, state: ClusterState) -> ClusterState:

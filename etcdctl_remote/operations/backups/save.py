@@ -9,6 +9,7 @@ Dangers, and what is done about them:
   stored, but is never taken as the `latest`.
 - The cluster may have lost its data, and still serve. If its revision has *fallen* below a *baseline* (a revision that
   an earlier task saw), or a member is known to have newer data, the backup does not count.
+- Members that a recovery has left out may serve the old data. Beside another history, a backup does not count.
 - A member that is behind gives an old snapshot. A linearizable read through that member comes first.
 - A partial file could get the final name. Stores take a file completely or not at all, and the manifest comes last.
 - CA keys could leak from a store. They are stored encrypted, or not at all.
@@ -61,6 +62,7 @@ from ...values.secret import Secret
 from .baselines import baseline_of, newest_backups, read_baselines, revision_fall
 from .damaged_members import SalvageRequest
 from .drill import DrillSite, drill_and_compare
+from .history import choose_history
 from .newer_advice import describe_newer
 from .newer_data import accept_serving_data, detect_newer_members, follow_acceptance
 from .newer_records import NewerMembers, newer_records, undecided_nodes
@@ -90,10 +92,11 @@ def backup(
     # Read these first: a backup that another run takes after our observation has a higher revision, and looks like a fall.
     earlier_backups = newest_backups(cluster, stores)
     baselines = read_baselines(cluster, earlier_backups)
-    state = observe_stable(session)
+    history = choose_history(cluster, session.records, observe_stable(session), request.node)
+    state = history.state
     optional_stages = (state.has_quorum, request.drill)  # the comparison, and the test restore
     reporter = StageReporter(session, 2 + sum(optional_stages))  # 2: save the snapshot, and store it
-    manifest = _take_snapshot(reporter, state, request, folder)
+    manifest = history.judge(_take_snapshot(reporter, state, request, folder))
     path = folder / manifest.name
     problems: tuple[Coded, ...] = ()
     snapshot = SnapshotFile(session, path)
@@ -118,9 +121,10 @@ def backup(
     if not has_store(cluster):  # an attached cluster
         _mention_kubernetes(session, state)
     fewer_keys = () if request.accept else _fewer_keys(saved.manifest, earlier_backups)
+    objections = (history.problem,) if history.objection else _disagreement(manifest)
     return replace(
         saved,
-        problems=(*_disagreement(manifest), *problems, *saved.problems),
+        problems=(*objections, *problems, *saved.problems),
         warnings=(*fewer_keys, *_v2_keys(cluster, state)),
     )
 

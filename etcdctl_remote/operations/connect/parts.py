@@ -5,7 +5,7 @@ A *rebuild* replaces all members' data, as a restore does. If one is unfinished,
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 
 from ...engine.change import ChangeRun, Part
@@ -15,6 +15,8 @@ from ...engine.rollout.restore_state import finishing_task, refuse_task
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
+from ...engine.session.user_interface import UserInterface
+from ...errors import Refused
 from ...plan.step import Plan
 from ..auth import node_users
 from ..backups.schedule_part import SchedulePart
@@ -26,6 +28,7 @@ from ..patroni.part import PatroniPart
 from ..recovery.ending import ClosingPart, ClusterIdPart, VerificationPart
 from ..recovery.newer_data_part import NewerDataPart
 from ..team import inventory_check
+from ..team.history_part import HistoryPart, refusal
 from ..team.outdated_folder import advise_catching_up
 from ..team.recipients_part import RecipientsPart
 from ..team.warnings_part import WarningsPart
@@ -34,6 +37,29 @@ from .takeover import with_rebuild_parts
 
 def run_with_parts(session: Session, consent: Consent, policy: TaskPolicy, operation: Operation) -> Plan:
     """Run an operation, and the parts that its policy asks for. Return the plan that ran, or would in a dry run."""
+    consent = replace(consent, only_differences=policy.task == "plan")
+
+    def rehearse(as_root: Session) -> Plan:
+        silent = replace(
+            as_root, journal=None, ui=UserInterface(password=session.ui.password, skipped_checks=[])
+        )
+        return _run(silent, replace(consent, dry_run=True), policy, operation, before=lambda: None)
+
+    def create_users() -> None:
+        if session.cluster.managed and policy.needs_users and not session.access.outdated_parts:
+            node_users.create_before_task(_without_record(session), consent, rehearse)
+
+    return _run(session, consent, policy, operation, before=create_users)
+
+
+def _run(
+    session: Session,
+    consent: Consent,
+    policy: TaskPolicy,
+    operation: Operation,
+    *,
+    before: Callable[[], None],
+) -> Plan:
     cluster = session.cluster
     managed = cluster.managed  # False for an attached cluster, which another tool has installed
     note = installation_of(session).read_restore_note_at_login()  # the hosts' note of the last rebuild
@@ -46,8 +72,11 @@ def run_with_parts(session: Session, consent: Consent, policy: TaskPolicy, opera
     is_rebuild = policy.rebuilds or unfinished is not None
     # The changes from another operator's folder that this task would revert, because our inventory lacks them.
     reverts = inventory_check.reverted_by_task(policy, inventory_check.unseen_changes(session))
+    history = HistoryPart(session, policy, is_rebuild=is_rebuild)
 
     def parts() -> Iterator[Part]:
+        if managed:
+            yield history
         if not policy.rebuilds:
             yield NewerDataPart(session)
         if unfinished:
@@ -73,10 +102,14 @@ def run_with_parts(session: Session, consent: Consent, policy: TaskPolicy, opera
             yield RevisionsPart(policy.repairs_data)
 
     change = ChangeRun(session, consent, list(parts()))
-    if managed and policy.needs_users and not session.access.outdated_parts:
-        node_users.create_before_task(_without_record(session), consent)
-    with inventory_check.correct_advice(session, reverts):
-        return change.run_in_order(operation)
+    before()
+    try:
+        with inventory_check.correct_advice(session, reverts):
+            return change.run_in_order(operation)
+    except Refused as own_refusal:  # its advice takes the members that answer for the cluster
+        if not change.asked and (doubt := history.doubt()) and doubt.expulsion:
+            raise refusal(doubt) from own_refusal
+        raise
 
 
 def _without_record(session: Session) -> Session:

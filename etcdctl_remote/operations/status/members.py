@@ -17,6 +17,7 @@ from ...observed.member.matching import peer_url
 from ...observed.member.member_state import Member
 from ...observed.rows import rows
 from ...observed.state import ClusterState
+from ..team.inventory_check import moved_elsewhere
 
 Role = Literal["leader", "voter", "learner", "unstarted", "ghost", "not a member"]
 
@@ -53,7 +54,10 @@ def members(session: Session) -> Members:
     paths = dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,))  # the note of an unfinished change
     state = session.observer.examine(observe_stable(session, paths, within=SHORT_SETTLE))
     make_rows = _rows_with_pending_advice if state.members else _unconfirmed_rows
-    member_rows = tuple(make_rows(session.cluster, state))
+    moved = moved_elsewhere(session)
+    member_rows = tuple(
+        replace(row, fix=moved.get(row.node or "", row.fix)) for row in make_rows(session.cluster, state)
+    )
     unreachable = tuple(sorted(state.unreachable))
     return Members(session.cluster.name, member_rows, known=bool(state.members), unreachable=unreachable)
 

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.summary import node_of_address
 from ...desired.layout import Layout
 from ...engine.rollout import lost_certificates
 from ...engine.rollout.checks.host_setup import unguarded_starts
 from ...engine.rollout.checks.member_list import misnamed_nodes
+from ...engine.session.histories import find_doubt
 from ...engine.session.session import Session
 from ...errors import NotOurs
 from ...observed.diagnosis.data_loss import never_deployed
@@ -33,9 +35,14 @@ def with_own_advice(
     session: Session, state: ClusterState, findings: list[StatusFinding]
 ) -> list[StatusFinding]:
     """Add what concerns our installation, our store and our unfinished tasks."""
+    doubt = find_doubt(session.cluster, session.records, state)
+    if doubt and doubt.expulsion:  # all other advice takes the members that answer for the cluster
+        return seen_findings(Layer.DATA, [doubt.advice])
+    moved = inventory_check.moved_elsewhere(session)
+    findings = [finding for finding in findings if not _follows_old_address(finding, moved)]
     generation = session.with_usable_store().certs.readable()
     ca_reminders = with_code("ca-replacement-unfinished", _rotation_reminders(generation))
-    urgent = tuple(_first_advice(session, state))
+    urgent = (*moved.values(), *_first_advice(session, state))
     if any(line.code == "destroyed" for line in urgent):  # that line also says what `deploy` would do
         findings = [finding for finding in findings if finding.advice.code != "not-installed"]
     warnings = (*_schedule_advice(session, state), *_without_tls(session.cluster), *_folder_advice(session))
@@ -44,6 +51,11 @@ def with_own_advice(
         *findings,
         *seen_findings(Layer.WARNING, (*ca_reminders, *warnings)),
     ]
+
+
+def _follows_old_address(finding: StatusFinding, moved: Collection[str]) -> bool:
+    """Whether a finding only says that members are not where this outdated inventory has them."""
+    return bool(moved) and finding.advice.code == "new-address"
 
 
 def _folder_advice(session: Session) -> Iterator[Coded]:
@@ -57,7 +69,10 @@ def _folder_advice(session: Session) -> Iterator[Coded]:
         yield Coded(
             "store-not-shared", "`pki.shared.at` lacks the newest certificate store: `deploy` writes it"
         )
-    yield from with_code("inventory-outdated", map(str, inventory_check.unseen_changes(session)))
+    reverts = (
+        revert for revert in inventory_check.unseen_changes(session) if not node_of_address(revert.key)
+    )
+    yield from with_code("inventory-outdated", map(str, reverts))  # a move comes first instead
 
 
 def _schedule_advice(session: Session, state: ClusterState) -> Iterator[Coded]:

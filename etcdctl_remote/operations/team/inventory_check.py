@@ -14,7 +14,8 @@ from typing import get_args
 from ...desired.etcd.settings import at_release
 from ...desired.etcd.versions import parse_known
 from ...desired.inventory.model import ClientTls, Version
-from ...desired.inventory.summary import HASHED, RECIPIENT, summary
+from ...desired.inventory.summary import HASHED, RECIPIENT, node_of_address, summary
+from ...engine.session.histories import FETCH
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
 from ...errors import Refused, mark_unchanged
@@ -22,8 +23,6 @@ from ...observed.host.change_record import Author, Entry
 from ...plan.step import Plan
 from ...values.codes import Coded, code_of
 from ...values.dangers import Circumstance, Danger, Purpose
-
-FETCH = "get the inventory of the folder that made that change"
 
 
 @dataclass(frozen=True)
@@ -36,6 +35,8 @@ class Revert:
     by: Author
 
     def __str__(self) -> str:
+        if node := node_of_address(self.key):
+            return f"`nodes.{node}` was moved to another address by {self.by}, but this inventory still has the old one"
         if self.readmits_recipient:
             change = "removed"
             here = "still has that key, whose owner would get ALL FUTURE SECRETS"
@@ -82,7 +83,7 @@ def applies(policy: TaskPolicy, key: str) -> bool:
 
 def unseen_changes(session: Session) -> list[Revert]:
     """List what this inventory would revert, without the default settings that came with another version."""
-    reverts = unseen_keys(session)
+    reverts = [revert for revert in unseen_keys(session) if not _is_only_new_address(session, revert)]
     applied = {revert.key: revert.applied for revert in reverts}
     try:
         at_applied_version = summary(at_release(session.cluster, parse_known(applied["version"])))
@@ -93,6 +94,21 @@ def unseen_changes(session: Session) -> list[Revert]:
         for revert in reverts
         if not revert.key.startswith("settings.") or revert.applied != at_applied_version.get(revert.key, "")
     ]
+
+
+def _is_only_new_address(session: Session, revert: Revert) -> bool:
+    """Whether an address differs, and not because the node has left ours. Ours is then a wish to move it."""
+    node = node_of_address(revert.key)
+    return bool(node and (revert.applied or node in session.records.removed_nodes))
+
+
+def moved_elsewhere(session: Session) -> dict[str, Coded]:
+    """Advise on each node that another folder has moved away from its address in this inventory."""
+    return {
+        node: Coded("inventory-outdated", f"{revert}: {FETCH}")
+        for revert in unseen_changes(session)
+        if (node := node_of_address(revert.key))
+    }
 
 
 def version_was_changed_elsewhere(session: Session) -> bool:
@@ -160,6 +176,9 @@ def correct_advice(session: Session, reverts: Sequence[Revert]) -> Iterator[None
         if upgrade and "other-version" in map(code_of, refusal.hosts.values()):
             fix = f'{FETCH}, or set `version: "{upgrade.applied}"` in this one'
             raise mark_unchanged(Refused(Coded("inventory-outdated", str(upgrade)), fix)) from refusal
+        move = next((revert for revert in reverts if node_of_address(revert.key) in refusal.hosts), None)
+        if move and code_of(refusal.hosts[node_of_address(move.key)]) == "members-differ":
+            raise mark_unchanged(Refused(Coded("inventory-outdated", str(move)), FETCH)) from refusal
         if refusal.hosts:
             for revert in reverts:
                 session.ui.warn(f"{revert}. Before you follow other advice, {FETCH}")

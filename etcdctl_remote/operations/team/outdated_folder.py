@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ...desired.inventory.abilities import has_store
 from ...engine.rollout import lost_certificates
+from ...engine.session.histories import FETCH
 from ...engine.session.session import Session
 from ...engine.session.task_policy import REBUILT, TaskPolicy
 from . import inventory_check, store_check
@@ -20,5 +21,5 @@ def advise_catching_up(session: Session) -> str:
         return f"this folder has no certificates: {lost_certificates.advise_restore(cluster)}"
     last_steps = TaskPolicy("start", writes_units=False, clients=REBUILT)  # what those last steps apply
     if reverts := inventory_check.reverted_by_task(last_steps, inventory_check.unseen_changes(session)):
-        return f"{reverts[0]}: {inventory_check.FETCH}"
+        return f"{reverts[0]}: {FETCH}"
     return ""

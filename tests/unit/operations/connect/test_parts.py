@@ -171,7 +171,7 @@ def test_a_later_part_asks_if_only_it_has_work(run, monkeypatch):
 
 
 def test_missing_users_get_a_question_of_their_own_and_no_record_of_a_change(run, monkeypatch):
-    def create(session, consent):
+    def create(session, consent, rehearse):
         confirm_and_execute(session, consent, plan_of("users"), STATE, canary=False)
 
     monkeypatch.setattr(node_users, "create_before_task", create)

@@ -7,10 +7,12 @@ removed client back in. Such a revert needs the cluster's name.
 
 from __future__ import annotations
 
+import shutil
+
 import pytest
 
-from etcdctl_remote.operations.team.inventory_check import reverted_by_task, unseen_changes
-from tests.unit.operations.team.team import DEPLOY, RENEW, OperatorFolder
+from etcdctl_remote.operations.team.inventory_check import moved_elsewhere, reverted_by_task, unseen_changes
+from tests.unit.operations.team.team import DEPLOY, NODES, RENEW, OperatorFolder
 
 APP = {"clients": {"app": {"prefix": "/a/"}}}
 WIDER = {"clients": {"app": {"prefix": ["/a/", "/b/"]}}}
@@ -59,6 +61,19 @@ def test_a_task_with_nothing_to_do_sees_a_change_only_with_the_new_inventory(tmp
         with other.write_inventory(**inventory).recording_change():
             pass  # a task with nothing to do
         assert reverted_keys(other.write_inventory()) == reverted
+
+
+def test_only_an_address_that_the_node_has_left_is_outdated(tmp_path):
+    first = OperatorFolder(tmp_path / "a").write_inventory().deploy()
+    old = first.copy("b", "*.jsonl")  # without the journal
+    first.write_inventory(nodes=NODES | {"n3": "192.0.2.30"}).deploy()
+    shutil.rmtree(old.path / "certs")
+    shutil.copytree(first.path / "certs", old.path / "certs", symlinks=True)
+
+    assert list(moved_elsewhere(old.session())) == ["n3"]
+    assert reverted_keys(old.write_inventory(nodes=NODES | {"n3": "192.0.2.31"})) == {}
+    assert moved_elsewhere(first.write_inventory().session()) == {}  # there, moving back is deliberate
+    assert "192.0.2" not in first.node_file("n1").read_text()
 
 
 def test_the_record_has_no_private_value(tmp_path):

@@ -1,0 +1,117 @@
+"""Tell whether the members that answer are the cluster, or only one of its histories. Pure.
+
+A recovery or a restore gives the cluster a new id, and begins a new *history*. Members that it has left out keep the old
+one, with our token and their markers, and serve it again if a majority of them boots. An older inventory still lists them.
+Their own records know nothing of that run, so the majority of the records cannot decide here.
+
+Sides under one id are a split, which the observer finds: see `observed/diagnosis/split.py`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass
+
+from ...desired.inventory.abilities import has_store
+from ...desired.inventory.model import ClusterSpec
+from ...observed.diagnosis.other_clusters import own_cluster_ids, several_clusters
+from ...observed.host.change_record import Author, Entry
+from ...observed.state import ClusterState, Data, HostState
+from ...values.codes import Coded
+from ...values.quantities import join_words
+from .records import Records
+
+CODE = "several-clusters"
+FETCH = "get the inventory of the folder that made that change"
+
+
+@dataclass(frozen=True)
+class Expulsion:
+    """A run has left `nodes` out of the cluster, which went on with `successor`. They still have the data from before."""
+
+    nodes: tuple[str, ...]
+    successor: str
+    by: Author
+
+    def __str__(self) -> str:
+        were = "was" if len(self.nodes) == 1 else "were"
+        return (
+            f"{join_words(self.nodes)} {were} left out by {self.by}, and the cluster went on with "
+            f"{self.successor}"
+        )
+
+
+@dataclass(frozen=True)
+class HistoryDoubt:
+    """Why the members that answer may not be the cluster."""
+
+    seen: str
+    fix: str
+    several_answer: bool
+    """Whether more than one history answers. Otherwise only the older one does."""
+    expulsion: Expulsion | None = None
+
+    @property
+    def advice(self) -> Coded:
+        return Coded(CODE, f"{self.seen}: {self.fix}")
+
+
+def find_doubt(cluster: ClusterSpec, records: Records, state: ClusterState) -> HistoryDoubt | None:
+    """Find two histories that answer, or one that a run has ended. A stranger's etcd beside ours is neither."""
+    if not has_store(cluster):  # its hosts have no markers and no records; its inventory has the cluster's id
+        return None
+    answering = [name for name, host in state.hosts.items() if host.cluster_id or host.denied]
+    expulsion = find_expulsion(records, state, answering)
+    several_answer = len(state.cluster_ids) > 1 and len(own_cluster_ids(state, len(cluster.nodes))) != 1
+    if expulsion:
+        return _doubt_of_expelled(cluster, expulsion, several_answer=several_answer)
+    if several_answer:
+        fix = "`status` shows how to tell which one is in use, and how to end the other"
+        return HistoryDoubt(several_clusters(state), fix, several_answer=True)
+    return None
+
+
+def _doubt_of_expelled(cluster: ClusterSpec, expulsion: Expulsion, *, several_answer: bool) -> HistoryDoubt:
+    fix = (
+        f"run `sudo systemctl disable --now etcd` on {join_words(expulsion.nodes)}, which keeps the data. If this "
+        f"inventory is older than that change, {FETCH}"
+    )
+    if several_answer:
+        return HistoryDoubt(f"two histories of {cluster.name} answer: {expulsion}", fix, True, expulsion)
+    fix += (
+        f". Only if the old history is the one in use, give up the new one with `replace-node --name "
+        f"{expulsion.successor}`"
+    )
+    return HistoryDoubt(f"an old history of {cluster.name} answers: {expulsion}", fix, False, expulsion)
+
+
+def find_expulsion(records: Records, state: ClusterState, among: Collection[str]) -> Expulsion | None:
+    """Find the nodes `among` these whose removal is recorded on a host that has another history."""
+    histories = {name: id for name, host in sorted(state.hosts.items()) if (id := _history(host))}
+    for successor, history in histories.items():
+        others = (name for name, id in histories.items() if id != history and name in among)
+        removals = {name: by for name in others if (by := _removed_by(records, name, successor))}
+        if removals:
+            return Expulsion(tuple(removals), successor, max(removals.values(), key=lambda by: by.at))
+    return None
+
+
+def _history(host: HostState) -> int | None:
+    """Return the cluster id in a host's marker, unless it has no data or answers for another cluster."""
+    marked = host.marker.cluster_id if host.marker and host.data is Data.MEMBER else None
+    return marked if host.cluster_id in (None, marked) else None
+
+
+def _removed_by(records: Records, node: str, witness: str) -> Author | None:
+    """Name the run that has removed a node by the record of `witness`, unless its own record lists it since."""
+    removal = _entry(records, witness, node)
+    listing = _entry(records, node, node)
+    if removal is None or removal.value or removal.by is None:
+        return None
+    is_listed_since = listing and listing.value and listing.by and listing.by.at > removal.by.at
+    return None if is_listed_since else removal.by
+
+
+def _entry(records: Records, host: str, node: str) -> Entry | None:
+    record = records.hosts[host].record if host in records.hosts else None
+    return record.inventory.get(f"nodes.{node}") if record else None
