@@ -9,9 +9,9 @@ import base64
 import re
 import ssl
 import warnings
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
@@ -31,7 +31,9 @@ from ...values.secret import Secret
 # A host's certificates may break rules that Go ignores. Debian's bundle has CAs with the serial number 0.
 warnings.filterwarnings("ignore", category=CryptographyDeprecationWarning)
 
-_BLOCK = re.compile(rb"-----BEGIN ([A-Z ]+)-----([^-]+)-----END \1-----")
+_BEGIN = b"-----BEGIN "
+_HEADERS = rb"(?:\r?\n(?:[^\n:]*:[^\n]*\n)+)?"  # lines such as `Comment: text`, before the base64
+_BLOCK = re.compile(_BEGIN + rb"([A-Z0-9 ]+)-----" + _HEADERS + rb"([^-]+)-----END \1-----")
 _UNREADABLE = (
     ValueError,
     UnsupportedAlgorithm,
@@ -67,7 +69,24 @@ class CertificateFile:
 
 
 def read_certificate_file(content: bytes | None) -> CertificateFile:
-    blocks = [block for block in _certificate_blocks(content) if _parse(block) or _is_read_by_openssl(block)]
+    """Read the chain that a program presents. Go takes only the blocks with the usual label for that."""
+    return _certificate_file(list(filter(_is_usable, _certificate_blocks(content, b"CERTIFICATE"))))
+
+
+def read_ca_file(content: bytes | None) -> CertificateFile:
+    """Read the CAs that etcd trusts. It ignores their labels, but rejects the data that `openssl -addtrust` appends."""
+    usual = set(_certificate_blocks(content, b"CERTIFICATE"))
+    blocks = [
+        block
+        for block in _certificate_blocks(content, b".*CERTIFICATE")
+        if (_is_usable(block) if block in usual else _parse_dates(block))
+    ]
+    file = _certificate_file(blocks)
+    has_other_blocks = (content or b"").count(_BEGIN) > len(blocks)  # etcd may find a CA in them
+    return replace(file, leaves=()) if has_other_blocks else file
+
+
+def _certificate_file(blocks: Sequence[bytes]) -> CertificateFile:
     leaves = tuple(filter(None, map(_parse, blocks)))
     dated = tuple(filter(None, (_parse(block) or _parse_dates(block) for block in blocks)))
     all_parsed = len(leaves) == len(blocks)
@@ -76,27 +95,31 @@ def read_certificate_file(content: bytes | None) -> CertificateFile:
 
 def parse_bundle(content: bytes | None) -> tuple[Leaf, ...]:
     """Read every certificate of a file; unreadable ones are skipped."""
-    return tuple(filter(None, map(_parse, _certificate_blocks(content))))
+    return tuple(filter(None, map(_parse, _certificate_blocks(content, b".*CERTIFICATE"))))
 
 
 def read_key(content: Secret) -> PrivateKeyTypes | None:
     """Read a file's first unencrypted key, whatever its type and PEM label; None if there is none."""
-    for der in _blocks(content.reveal, b"PRIVATE KEY"):
+    for der in _blocks(content.reveal, b".*PRIVATE KEY"):
         with suppress(ValueError, TypeError, UnsupportedAlgorithm):
             return load_der_private_key(der, password=None, unsafe_skip_rsa_key_validation=True)
     return None
 
 
-def _blocks(content: bytes, kind: bytes) -> Iterator[bytes]:
-    """Decode the blocks of one kind. Like Go, ignore all white space inside them, and skip what is not base64."""
+def _blocks(content: bytes, labels: bytes) -> Iterator[bytes]:
+    """Decode the blocks whose label matches. Like Go, ignore all white space in them, and skip what is not base64."""
     for label, text in _BLOCK.findall(content):
-        if label.endswith(kind):
+        if re.fullmatch(labels, label):
             with suppress(ValueError):
                 yield base64.b64decode(b"".join(text.split()), validate=True)
 
 
-def _certificate_blocks(content: bytes | None) -> list[bytes]:
-    return [ssl.DER_cert_to_PEM_cert(der).encode() for der in _blocks(content or b"", b"CERTIFICATE")]
+def _certificate_blocks(content: bytes | None, labels: bytes) -> list[bytes]:
+    return [ssl.DER_cert_to_PEM_cert(der).encode() for der in _blocks(content or b"", labels)]
+
+
+def _is_usable(block: bytes) -> bool:
+    return bool(_parse(block)) or _is_read_by_openssl(block)
 
 
 def _parse(block: bytes) -> Leaf | None:

@@ -17,7 +17,13 @@ from ...pki.authority import Credential
 from ...remote.fleet import HOSTS, Fleet
 from ...remote.host import Host
 from ...values.secret import Secret
-from ..certificates.pem_files import CertificateFile, parse_bundle, read_certificate_file, read_key
+from ..certificates.pem_files import (
+    CertificateFile,
+    parse_bundle,
+    read_ca_file,
+    read_certificate_file,
+    read_key,
+)
 from ..certificates.verification import anchors
 from ..diagnosis import log_reader
 from ..diagnosis.start_obstacles import fails_to_start
@@ -114,7 +120,11 @@ def _read_member(subject: Subject) -> _Reading:
 
 def _read_certificates(host: Host, setup: MemberSetup, paths: Collection[str]) -> dict[str, CertificateFile]:
     files = read_files(host, setup.reader, "certificates", sorted(paths))
-    return {path: read_certificate_file(content) for path, content in files.items()}
+    presented = {setup.flags.get(flag) for flag in key_flags(setup)}
+    return {
+        path: (read_certificate_file if path in presented else read_ca_file)(content)
+        for path, content in files.items()
+    }
 
 
 def _read_system_cas(host: Host, setup: MemberSetup, bundles: Bundles) -> Bundles:

@@ -54,17 +54,17 @@ def _file_fault(member: MemberFacts, flag: str) -> tuple[str, str] | None:
     setup = member.setup
     path = setup.flags[flag]
     state = member.host.files.get(path)
-    certificate_flag = next((name for name, key in key_flags(setup).items() if key == flag), None)
+    certificate_flag = next((name for name, key in key_flags(setup).items() if key == flag), "")
     if state is None:
         return None
     if state.access == "missing":
         return "does not exist", "put that file back, or correct the setting"
     if state.access == "denied":
         return "cannot be read by etcd's user", "give that user access to the file and to its folders"
-    if certificate_flag is None:  # the file is a certificate or a CA, not a key
-        return None if path in member.bundles else ("holds no valid certificate", "put the right file back")
     if member.observed.health.ok and member.has_started_with((path, setup.flags.get(certificate_flag, ""))):
-        return None  # etcd has loaded this key
+        return None  # etcd works with this file, whatever we make of it
+    if not certificate_flag:  # the file is a certificate or a CA, not a key
+        return None if path in member.bundles else ("holds no valid certificate", "put the right file back")
     if flag in member.key_fits and member.key_fits[flag] is None:
         return "holds no key that etcd can use without a password", "put the right file back"
     if member.key_fits.get(flag) is False:

@@ -44,12 +44,15 @@ ROOT = Reader()
 def read_files(
     host: Host,
     reader: Reader,
-    part: Literal["whole", "certificates", "exists"],
+    part: Literal["whole", "certificates", "exists", "unchanged"],
     paths: Sequence[str],
     *,
     secret: bool = False,
 ) -> dict[str, bytes]:
-    """Read files by absolute path: whole, only their PEM certificates, or just `yes` if they exist. Skip unreadable ones."""
+    """Read files by absolute path: whole, only their PEM certificates, or just `yes` if they exist. Skip unreadable ones.
+
+    With `unchanged`, `yes` says that a file is as it was when the reader's process started.
+    """
     values = (*reader.arguments, part, *paths)
     command = Command(
         scripts.load("attach/read"), values, "read etcd's files", writes=False, prints_secret=secret

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from ...desired.inventory.abilities import has_store
 from ...engine.session.session import Session
 from ...local.background import start_in_background
-from ...observed.certificates.pem_files import read_certificate_file
+from ...observed.certificates.pem_files import read_ca_file
 from ...observed.certificates.tls import HTTP2, unverified_context
 from ...observed.certificates.verification import Bundle
 from ...observed.connectivity import host_facts
@@ -112,7 +112,7 @@ def _read_cas(host: Host, setup: MemberSetup) -> Bundle:
     path = setup.flags.get("trusted-ca-file")
     if not (path and setup.uses_tls_files(Port.CLIENT)):
         return ()
-    return read_certificate_file(read_files(host, setup.reader, "certificates", [path]).get(path)).leaves
+    return read_ca_file(read_files(host, setup.reader, "certificates", [path]).get(path)).leaves
 
 
 def _read_revoked(host: Host, setup: MemberSetup) -> frozenset[str]:

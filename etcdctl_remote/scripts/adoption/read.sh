@@ -6,11 +6,12 @@
 # A certificate's file may hold its key as well.
 
 . lib/as_process.sh
+. lib/certificates.sh
 
 # $1 a file. `$=` adds its number of lines, so that a file without certificates does not look unreadable.
 content() {
   case $part in
-    certificates) as_process "$pid" timeout 5 sed -n '/-----BEGIN CERTIFICATE-----/,/-----END CERTIFICATE-----/p; $=' -- "$1" ;;
+    certificates) as_process "$pid" timeout 5 sed -nE -e '$=' -e "$only_certificates" -- "$1" ;;
     whole) as_process "$pid" timeout 5 cat -- "$1" ;;
   esac
 }

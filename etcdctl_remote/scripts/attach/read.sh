@@ -1,17 +1,20 @@
 #!/bin/sh
 # Print files, one line of base64 each; an empty line for one that cannot be read.
 # Arguments: $1 the `USER[:GROUP]...` who reads; $2 etcd's process id, or 0; $3 `whole`, `certificates` for only those in
-# each file, or `exists` for no content; then the files.
+# each file, `exists` for no content, or `unchanged` for no content and only the files that are as the process found them;
+# then the files.
 # Writes: nothing.
 #
 # A member's settings choose the paths, so they are read with its rights. A CA's file may hold the CA's key as well.
 
+. lib/certificates.sh
 . lib/etcd_view.sh
 
 content() {
   case $part in
     exists) echo yes ;;
-    certificates) as_user "$user" sed -n '/-----BEGIN CERTIFICATE-----/,/-----END CERTIFICATE-----/p' -- "$1" ;;
+    unchanged) as_user "$user" test -r "$1" && is_unchanged "$(print_start "$pid")" "$1" && echo yes ;;
+    certificates) as_user "$user" sed -nE "$only_certificates" -- "$1" ;;
     whole) as_user "$user" cat -- "$1" ;;
   esac
 }

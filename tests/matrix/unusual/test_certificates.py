@@ -18,7 +18,7 @@ from tests.cluster import adopting, attached
 from tests.matrix.mistakes.certificates import CLIENT, PAST, SERVER, Certificate, key_pem
 from tests.matrix.mistakes.setups import CA, PKI, USER, File, key_of
 
-from .acceptance import assert_accepted, assert_tasks_pass, attach_working
+from .acceptance import assert_accepted, assert_restart_refused, assert_tasks_pass, attach_working
 from .changes import (
     EXPLICIT_CA_FALSE,
     LEAF_FILES,
@@ -43,6 +43,16 @@ def test_blank_line_inside_each_pem_file(cluster):
         return b"".join([*lines[:2], b"\n", *lines[2:]])
 
     assert_accepted(cluster, lambda setup: rewrite_files(setup, add_blank_line))
+
+
+@pytest.mark.parametrize("label", [b"TRUSTED CERTIFICATE", b"A LABEL THAT ONLY ETCD READS"])
+def test_ca_under_another_label(cluster, label):
+    relabelled = cluster.ca.pem().replace(b"CERTIFICATE", label)
+    assert_accepted(cluster, lambda setup: setup.with_files({CA: File(relabelled)}))
+
+    # The running etcd vouches only for the file with which it has started.
+    cluster.edit({"n3": cluster.setups["n3"].with_files({CA: File(relabelled[:300])})})
+    assert_restart_refused(cluster, "n3", CA)
 
 
 def test_ca_false_encoded_explicitly(cluster):

@@ -47,6 +47,16 @@ def test_only_the_certificates_of_a_file_leave_the_host(tmp_path):
     assert [base64.b64decode(line).decode() for line in lines] == ["", CERTIFICATE]
 
 
+def test_of_blocks_with_other_labels_only_certificates_leave_the_host(tmp_path):
+    trusted, key, unknown = (
+        CERTIFICATE.replace("CERTIFICATE", label)
+        for label in ("TRUSTED CERTIFICATE", "EC PRIVATE KEY", "PKCS12")
+    )
+    (tmp_path / "ca.pem").write_text(key + trusted + unknown)
+    line = script_output("attach/read", os.getuid(), NO_PROCESS, "certificates", tmp_path / "ca.pem")
+    assert base64.b64decode(line).decode() == f"{trusted}-----BEGIN PKCS12-----\n"
+
+
 @runs("attach/read")
 def test_a_file_is_read_with_the_groups_that_the_unit_adds(tmp_path):
     # We are root, etcd's user has the groups 990 and 4, and the group `keys` is 120. setpriv prints its options.

@@ -14,7 +14,7 @@ from ssl import PROTOCOL_TLS_CLIENT, SSLContext
 from ....desired.inventory.model import AttachSpec
 from ....errors import Failed
 from ....observed.certificates import tls
-from ....observed.certificates.pem_files import CertificateFile, read_certificate_file, read_key
+from ....observed.certificates.pem_files import CertificateFile, read_ca_file, read_certificate_file, read_key
 from ....observed.certificates.verification import anchors
 from ....observed.connectivity.attempt import Reach, connect
 from ....observed.connectivity.setup import Port, makes_own_certificate, urls_in
@@ -70,13 +70,14 @@ def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
     ca_path = flags.get("trusted-ca-file", "")
     key_of = {attach.cert: attach.key} if attach.cert and attach.key else key_paths(flags)
     reader = ROOT if attach.cert else member.etcd.reader
-    files = _read_certificates(host, reader, [server_path, ca_path, *key_of])
+    files = _read_certificates(host, reader, [server_path, ca_path, *key_of], ca_path)
     if attach.cert and (unread := [path for path in (server_path, ca_path) if path and not files[path].pem]):
-        files |= _read_certificates(host, member.etcd.reader, unread)  # they may be mounted only for etcd
+        files |= _read_certificates(host, member.etcd.reader, unread, ca_path)  # mounted only for etcd
     ca = files[ca_path]
     server_pem = files[server_path].pem + ca.pem
-    if not server_pem or (ca_path and not ca.pem):
-        return Access(why_cannot_connect=f"{ca_path or server_path} cannot be read, or has no certificate")
+    unreadable = Access(why_cannot_connect=f"{ca_path or server_path} cannot be read, or has no certificate")
+    if not server_pem:
+        return unreadable
     needs_client_certificate = ca_path or flags.get("client-cert-auth") == "true"
     if not needs_client_certificate:
         return Access(server_pem)
@@ -86,6 +87,8 @@ def borrow(host: Host, member: Located, attach: AttachSpec) -> Access:
         if _may_be_accepted(files[path], ca)
     }
     accesses = _with_keys(host, reader, Access(server_pem, client_cas=ca.pem), candidates)
+    if ca_path and not ca.pem:  # etcd may have loaded a CA that we cannot see
+        return next((access for access in accesses if not _is_rejected(host, member, access)), unreadable)
     # `leaves` is empty if we cannot parse a file. Then, or with restrictions, only a connection shows what is accepted.
     is_understood = all(file.leaves for file in (ca, *candidates.values()))
     if is_understood and flags.keys().isdisjoint(_RESTRICTIONS):
@@ -106,7 +109,7 @@ def borrow_peer_context(host: Host, etcd: FoundEtcd) -> SSLContext | None:
     ca_path = flags.get("peer-trusted-ca-file", "")
     if not (path and key_path and ca_path):
         return SSLContext(PROTOCOL_TLS_CLIENT)  # it trusts nobody, so only a peer without TLS passes
-    files = _read_certificates(host, etcd.reader, [path, ca_path])
+    files = _read_certificates(host, etcd.reader, [path, ca_path], ca_path)
     own = _read_credential(host, etcd.reader, key_path, files[path])
     return tls.context_with_cas(files[ca_path].pem, own) if own and files[ca_path].pem else None
 
@@ -117,9 +120,14 @@ def _read_credential(host: Host, reader: Reader, key_path: str, file: Certificat
     return file.with_key(key) if key and file.has_key(key) else None
 
 
-def _read_certificates(host: Host, reader: Reader, paths: Sequence[str]) -> dict[str, CertificateFile]:
+def _read_certificates(
+    host: Host, reader: Reader, paths: Sequence[str], ca_path: str
+) -> dict[str, CertificateFile]:
     contents = read_files(host, reader, "certificates", paths)
-    return {path: read_certificate_file(contents.get(path)) for path in paths}
+    return {
+        path: (read_ca_file if path == ca_path else read_certificate_file)(contents.get(path))
+        for path in paths
+    }
 
 
 def key_paths(flags: Mapping[str, str]) -> dict[str, str]:
@@ -163,10 +171,16 @@ def _first_accepted(host: Host, member: Located, accesses: Iterator[Access]) -> 
     first = None
     for access in accesses:
         first = first or access
-        for url in urls_in(member.endpoint.geturl()):
-            if connect(host, Port.CLIENT, url, url.host, access.client).outcome not in _REJECTIONS:
-                return access
+        if not _is_rejected(host, member, access):
+            return access
     return first
+
+
+def _is_rejected(host: Host, member: Located, access: Access) -> bool:
+    urls = urls_in(member.endpoint.geturl())
+    return all(
+        connect(host, Port.CLIENT, url, url.host, access.client).outcome in _REJECTIONS for url in urls
+    )
 
 
 def _describe_lack(member: Located, attach: AttachSpec) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import posixpath
 import re
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import astuple, dataclass, replace
 from datetime import UTC, datetime
 
@@ -14,7 +14,7 @@ from cryptography import x509
 from .... import scripts
 from ....errors import Failed
 from ....observed.certificates.on_node import OwnersCertificate
-from ....observed.certificates.pem_files import parse_bundle, read_certificate_file
+from ....observed.certificates.pem_files import parse_bundle, read_ca_file, read_certificate_file
 from ....observed.certificates.report_model import CLIENT_CA, PEER_CA
 from ....observed.connectivity.setup import Port, uses_tls_files
 from ....observed.host.addresses import CLIENT_URLS, PEER_URLS
@@ -62,8 +62,8 @@ def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, .
     existing_ca_keys = read_files(host, etcd.reader, "exists", key_names(cas))
 
     def describe(role: str, path: str) -> OwnersCertificate:
-        file = read_certificate_file(files.get(path))
         is_authority = role in (CLIENT_CA, PEER_CA)
+        file = (read_ca_file if is_authority else read_certificate_file)(files.get(path))
         candidates = file.dated if is_authority else file.dated[:1]  # any CA of a bundle, or a chain's first
         leaf = max(candidates, key=lambda candidate: candidate.not_after, default=None)
         side = Port.PEER if role in ("peer", PEER_CA) else Port.CLIENT
@@ -88,6 +88,26 @@ def read_certificates(host: Host, etcd: FoundEtcd) -> tuple[OwnersCertificate, .
         return replace(file, renew=renew, missing_addresses=missing, extend=extend)
 
     return tuple(describe(role, path) for role, path in paths.items())
+
+
+def with_proven_files(
+    host: Host, etcd: FoundEtcd, files: Sequence[OwnersCertificate], serves: Callable[[], bool]
+) -> tuple[OwnersCertificate, ...]:
+    """Count a file that we cannot read as unknown, not as broken, if the member has started with it and serves.
+
+    The start alone proves nothing: etcd also starts with an empty CA file, and then accepts nobody.
+    """
+    doubted = [
+        file.path for file in files if file.is_unreadable and file.is_used and file.role in MEMBER_FILES
+    ]
+    if not (doubted and etcd.pid):
+        return tuple(files)
+    config = [etcd.config_file] if etcd.config_file else []  # since the start, it may name other files
+    unchanged = read_files(host, etcd.reader, "unchanged", [*doubted, *config]).keys()
+    proven = unchanged & doubted if unchanged >= set(config) else set()
+    if not (proven and serves()):
+        return tuple(files)
+    return tuple(replace(file, is_unknown=True) if file.path in proven else file for file in files)
 
 
 def read_other_clients(

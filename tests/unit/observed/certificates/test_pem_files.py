@@ -7,10 +7,12 @@ read.
 
 from __future__ import annotations
 
+import ssl
+
 import pytest
 from cryptography.hazmat.primitives import serialization
 
-from etcdctl_remote.observed.certificates.pem_files import read_certificate_file, read_key
+from etcdctl_remote.observed.certificates.pem_files import read_ca_file, read_certificate_file, read_key
 from etcdctl_remote.observed.certificates.tls import unverified_context
 from etcdctl_remote.values.secret import Secret
 from tests.matrix.mistakes.certificates import Certificate, key_pem
@@ -22,6 +24,7 @@ SPELLINGS = {
     "blank lines": lambda pem: pem.replace(b"\n", b"\n\n"),
     "Windows": lambda pem: pem.replace(b"\n", b"\r\n"),
     "text around": lambda pem: b"Bag Attributes\n" + pem + b"exported",
+    "a header": lambda pem: pem.replace(b"-----\n", b"-----\nComment: made-by-hand\n\n", 1),
     "no last line end": bytes.rstrip,
 }
 
@@ -33,6 +36,24 @@ def test_white_space_and_other_text_are_ignored(spelling):
     key = read_key(Secret(SPELLINGS[spelling](key_pem(LEAF.key))))
     assert (file.pem, [leaf.names for leaf in file.leaves]) == (pem, [{"10.0.0.11"}])
     assert file.with_key(key).key_pem.reveal == pkcs8(LEAF.key)
+
+
+@pytest.mark.parametrize("label", [b"TRUSTED CERTIFICATE", b"X509 CERTIFICATE"])
+def test_only_a_ca_may_have_another_label(label):
+    relabelled = CA.pem().replace(b"CERTIFICATE", label)
+    assert [leaf.subject for leaf in read_ca_file(relabelled).leaves] == ["the CA"]
+    assert read_certificate_file(relabelled).pem == b""
+
+
+def test_a_ca_with_the_trust_settings_of_openssl_is_broken():
+    with_settings = ssl.DER_cert_to_PEM_cert(ssl.PEM_cert_to_DER_cert(CA.pem().decode()) + b"\x30\x00")
+    assert read_ca_file(with_settings.replace("CERTIFICATE", "TRUSTED CERTIFICATE").encode()).pem == b""
+
+
+def test_a_ca_file_is_unknown_if_a_block_has_stayed_on_the_host():
+    pem = CA.pem()
+    file = read_ca_file(pem + b"-----BEGIN AUTHORITY-----\n")
+    assert (file.is_unknown, file.pem) == (True, pem)
 
 
 def test_an_extension_that_is_not_der_makes_the_file_unknown_and_leaves_it_usable():
