@@ -1,7 +1,8 @@
 #!/bin/sh
 # Print every process, unit, static pod and container that may be an etcd: a section for each, with lines of `key=base64`.
 # The sections `network` and `volumes` are plain text.
-# Arguments: $1 the directory of the operator's units, $2 the names of more units; then the manifests to look for.
+# Arguments: $1 the directory of the operator's units, $2 the names of more units; then the manifests to look for,
+# kubeadm's first.
 # Writes: nothing.
 
 . lib/as_user.sh
@@ -111,7 +112,7 @@ is_about_etcd() {
 # Other applications have secrets under any name. So a unit that does not mention etcd is left out, unless it starts a
 # container that was defined elsewhere. Its variables then stay on the host.
 describe_service() {
-  shown=$(systemctl show -p Id -p LoadState -p MainPID -p ActiveState -p User -p WorkingDirectory -p ExecStart -p Environment \
+  shown=$(systemctl show -p Id -p LoadState -p MainPID -p ActiveState -p UnitFileState -p User -p WorkingDirectory -p ExecStart -p Environment \
     -p EnvironmentFiles -p FragmentPath -p DropInPaths -p ExecStartPre -p ExecStop -p ExecStopPost \
     -p Group -p SupplementaryGroups -p Names -p NeedDaemonReload -p StateDirectory -p ConfigurationDirectory -- "$1") || return 0
   unit_user=$(word_after User=)
@@ -143,6 +144,19 @@ describe_containers() {
     --format '{{.Name}}|{{.Driver}}|{{.Mountpoint}}|{{index .Options "type"}}|{{index .Options "device"}}'
 }
 
+# $1 kubeadm's manifest. kubelet reads every file beside it whose name has no leading dot.
+describe_other_manifests() {
+  number=0
+  for file in "${1%/*}"/*; do
+    [ "$file" != "$1" ] || continue
+    [ -f "$file" ] || continue
+    grep -qE 'name"?: *.?etcd\b' -- "$file" || continue
+    section "manifest $((number += 1))"
+    printf %s "$file" | say path
+    without_secrets <"$file" | say manifest
+  done
+}
+
 exec 2>/dev/null
 units=$1
 more_units=$2
@@ -157,6 +171,7 @@ for manifest; do
   section "pod $manifest"
   say manifest <"$manifest"
 done
+[ $# = 0 ] || describe_other_manifests "$1"
 for service in $(list_services | sort -u); do
   describe_service "$service"
 done

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
@@ -23,7 +24,15 @@ _FORCE = "force-new-cluster"
 
 
 def overrides(etcd: FoundEtcd) -> Iterator[Obstacle]:
-    """Find settings that forbid the next start: unknown ones, `force-new-cluster`, and edits that select other data."""
+    """Find what forbids the next start: a second way to start it, unknown settings, `force-new-cluster`, or other data."""
+    yield from stray_manifests(etcd)
+    for unit in etcd.rival_units:
+        yield Obstacle(
+            f"{unit} fails beside process {etcd.pid}, which {etcd.runner} has started on the same data",
+            f"decide which of them is to run the member. To keep this process, run `sudo systemctl disable --now {unit}` "
+            "on that host. Otherwise stop it for good, then run `start`",
+            Basis.CERTAIN,
+        )
     if etcd.why_settings_unknown:
         yield Obstacle(
             f"its settings are unknown, because {etcd.why_settings_unknown}",
@@ -49,6 +58,20 @@ def overrides(etcd: FoundEtcd) -> Iterator[Obstacle]:
             fix,
             Basis.CERTAIN,
         )
+
+
+def stray_manifests(etcd: FoundEtcd) -> Iterator[Obstacle]:
+    """Find the files that kubelet may take for the pod's manifest. Edits of that are then lost, and no stop holds."""
+    manifest = etcd.runner.key
+    for stray in etcd.stray_manifests:
+        symptom = f"{stray.path} is a stray manifest, which kubelet may run instead of {manifest}"
+        if stray.wins:
+            symptom = f"kubelet runs the stray manifest {stray.path}, and ignores {manifest}"
+        fix = f"run `sudo mv -b {shlex.quote(stray.path)} /root/` on that host"
+        if stray.differences:
+            symptom += f". They differ in {', '.join(stray.differences)}"
+            fix = f"check that {manifest} is right, then {fix}. That may restart the member, so mend one host at a time"
+        yield Obstacle(symptom, fix, Basis.CERTAIN)
 
 
 def bad_certificates(certificates: Iterable[OwnersCertificate]) -> Iterator[Obstacle]:

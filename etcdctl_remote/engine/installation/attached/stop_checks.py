@@ -125,7 +125,8 @@ def obstacles_to_restart(member: Located, host: HostState, facts: Mapping[str, s
     if isinstance(etcd.runner, StaticPod) or facts.get("api_server"):
         if not facts.get("kubelet"):
             yield "kubelet does not run, so no pod would stop: run `sudo systemctl start kubelet`"
-        for stray in facts.get("strays", "").splitlines():
+        named = {stray.path for stray in etcd.stray_manifests}  # by the overrides
+        for stray in sorted(set(facts.get("strays", "").splitlines()) - named):
             file = shlex.quote(untrusted.clean(stray))
             yield f"{file} is a stray manifest, which can bring a stopped pod back: run `sudo mv -b {file} /root/`"
 

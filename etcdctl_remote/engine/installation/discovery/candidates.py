@@ -14,12 +14,12 @@ import yaml
 
 from ....observed.host.addresses import read_network
 from ....observed.host.answer import read_encoded_values
-from ....remote.runners import ENGINES, MissingRunner, Unit
+from ....remote.runners import ENGINES, MissingRunner, StaticPod, Unit
 from ....scripts import sections
 from .container_units import ContainerService, engine_command_of
 from .containers import ORCHESTRATED, FoundContainer, read_container, read_volumes
 from .found import FoundEtcd
-from .pods import MANIFESTS, read_pod
+from .pods import MANIFESTS, pod_name, read_pod, with_strays
 from .processes import Facts, etcd_processes
 from .services import FoundService, read_service, read_unit_without_settings
 
@@ -41,7 +41,8 @@ class HostScan:
         """List static pods, then units, then containers without a unit. `on_platforms` covers k3s and the like."""
         for path, facts in self._sections_of_kind("pod"):
             with suppress(*UNREADABLE):
-                yield read_pod(MANIFESTS[path], facts["manifest"], self.processes)
+                etcd = read_pod(MANIFESTS[path], facts["manifest"], self.processes)
+                yield with_strays(etcd, dict(self._other_manifests(MANIFESTS[path], facts["manifest"])))
         containers = list(self._containers())
         for service in self.services:
             with suppress(*UNREADABLE):
@@ -87,6 +88,13 @@ class HostScan:
         if has_rootless_unit or any("/user.slice/" in cgroup for cgroup in cgroups):
             return "a rootless container"
         return ""
+
+    def _other_manifests(self, pod: StaticPod, manifest: str) -> Iterator[tuple[str, FoundEtcd]]:
+        """Read the other files that define the same pod, by path. kubelet, too, skips a file that it cannot read."""
+        for _, facts in self._sections_of_kind("manifest"):
+            with suppress(*UNREADABLE):
+                if pod_name(facts["manifest"]) == pod_name(manifest):
+                    yield facts["path"], read_pod(pod, facts["manifest"], self.processes)
 
     def _of_service(self, service: FoundService, containers: list[FoundContainer]) -> Iterator[FoundEtcd]:
         """Yield the members of a unit, and take its containers out of the list."""

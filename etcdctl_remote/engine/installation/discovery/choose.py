@@ -39,6 +39,13 @@ def fellow_members(etcd: FoundEtcd, candidates: Sequence[FoundEtcd]) -> Iterator
             yield other
 
 
+def rival_units(etcd: FoundEtcd, candidates: Sequence[FoundEtcd]) -> Iterator[str]:
+    """Name the units that fail beside a running etcd because it has their data. They get that data once it stops."""
+    for other in candidates:
+        if etcd.pid and other.is_wanted and not other.pid and other.data == etcd.data:
+            yield other.runner.service
+
+
 def _has_in_initial_cluster(etcd: FoundEtcd, other: FoundEtcd) -> bool:
     peer_url = other.flags.get("initial-advertise-peer-urls", "").partition(",")[0]
     return f"{other.flags['name']}={peer_url}" in etcd.flags.get("initial-cluster", "").split(",")

@@ -14,6 +14,17 @@ from .platforms import KnownPlatform
 
 
 @dataclass(frozen=True)
+class StrayManifest:
+    """A second file in kubelet's folder that defines the member's pod, such as `etcd.yaml.backup`."""
+
+    path: str
+    differences: tuple[str, ...] = ()
+    """The flags that it sets differently, and `image` or `volumes`."""
+    wins: bool = False
+    """Whether the running etcd shows that kubelet has taken this file."""
+
+
+@dataclass(frozen=True)
 class FoundEtcd:
     """One etcd, as it runs or as it would start."""
 
@@ -65,6 +76,11 @@ class FoundEtcd:
     """The inventory's data directory, if this etcd is stopped and its settings name another directory."""
     data_from_inventory: bool = False  # the host does not show its data directory
     why_settings_unknown: str = ""  # only set for a stopped etcd
+    stray_manifests: tuple[StrayManifest, ...] = ()
+    is_wanted: bool = False
+    """Whether systemd runs its unit, keeps trying to, or has given up only until the next boot."""
+    rival_units: tuple[str, ...] = ()
+    """The other units that want to run an etcd on its data."""
 
     @property
     def data(self) -> str:

@@ -18,7 +18,7 @@ from ....remote.host import Command, Host
 from ....remote.runners import MissingRunner
 from ....values import untrusted
 from .candidates import OPENSHIFT_MANIFEST, HostScan
-from .choose import choose, fellow_members
+from .choose import choose, fellow_members, rival_units
 from .files import read_settings
 from .found import FoundEtcd
 from .listeners import endpoint_of
@@ -99,7 +99,8 @@ def _find(cluster: ClusterSpec, host: Host) -> FoundEtcd:
     elif not etcd.pid and place.data_dir and place.data_dir != etcd.data:  # its settings have changed
         etcd = replace(etcd, former_data=place.data_dir)
     fellows = tuple(other.flags["name"] for other in fellow_members(etcd, candidates))
-    return replace(etcd, host_network=scan.network, fellow_members=fellows)
+    rivals = tuple(rival_units(etcd, candidates))
+    return replace(etcd, host_network=scan.network, fellow_members=fellows, rival_units=rivals)
 
 
 def _read_candidates(host: Host, scan: HostScan, place: MemberPlace) -> list[FoundEtcd]:

@@ -12,7 +12,7 @@ import yaml
 from ....remote.runners import KUBEADM_ETCD, StaticPod
 from ....values import untrusted
 from . import config
-from .found import FoundEtcd
+from .found import FoundEtcd, StrayManifest
 from .processes import EtcdProcess
 
 MANIFESTS = {  # the pod for each path of a manifest; a pod is stopped by moving its manifest away
@@ -34,6 +34,31 @@ def read_pod(pod: StaticPod, manifest: str, processes: Sequence[EtcdProcess]) ->
         mounts=dict(mounts_of(spec, container)),
         program=str(container["image"]),
     )
+
+
+def pod_name(manifest: str) -> tuple[str, str]:
+    """Return the namespace and the name. Of all files that agree in both, kubelet runs only one."""
+    metadata = yaml.safe_load(manifest).get("metadata") or {}
+    return metadata.get("namespace", "default"), metadata.get("name", "")
+
+
+def with_strays(etcd: FoundEtcd, strays: Mapping[str, FoundEtcd]) -> FoundEtcd:
+    """Add the other manifests of the pod, by path. If the running etcd comes from one of them, take its settings."""
+    winner = None if etcd.pid else next((stray for stray in strays.values() if stray.pid), None)
+    manifests = tuple(
+        StrayManifest(untrusted.line(path), tuple(_differences(etcd, stray)), wins=stray is winner)
+        for path, stray in strays.items()
+    )
+    return replace(winner or etcd, stray_manifests=manifests)
+
+
+def _differences(etcd: FoundEtcd, other: FoundEtcd) -> Iterator[str]:
+    flags = {flag for flag, _ in etcd.flags.items() ^ other.flags.items()}
+    yield from (untrusted.quotable(f"--{flag}", 60) for flag in sorted(flags))
+    if etcd.program != other.program:
+        yield "image"
+    if etcd.mounts != other.mounts:
+        yield "volumes"
 
 
 def mounts_of(spec: Mapping[str, Any], container: Mapping[str, Any]) -> Iterator[tuple[str, str]]:

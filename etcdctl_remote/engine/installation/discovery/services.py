@@ -67,6 +67,12 @@ class FoundService:
         return self.shown("ActiveState") in ("inactive", "failed")
 
     @property
+    def is_wanted(self) -> bool:
+        if self.shown("ActiveState") == "failed":
+            return self.shown("UnitFileState") == "enabled"
+        return self.shown("ActiveState") in ("active", "activating")
+
+    @property
     def groups(self) -> tuple[str, ...]:
         lists = (value for key, value in self._loaded.options if key == "SupplementaryGroups")
         return tuple(" ".join((self.shown("Group"), *lists)).split())
@@ -148,6 +154,7 @@ def _declared_etcd(service: FoundService) -> FoundEtcd:
         config.from_process(words, environment=(), strict=False),
         user=untrusted.clean(service.shown("User") or "0"),
         groups=service.groups,
+        is_wanted=service.is_wanted,
         cwd=service.cwd,
         mounts={} if has_unknown_engine else None,
         program=program[0] if program else "",
