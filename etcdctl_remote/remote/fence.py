@@ -73,10 +73,12 @@ class Beside:
     lock: str
     busy: str
     whose: str  # such as "a check by USER"; a run that has to wait shows it
+    all_writes: bool = False
+    """Whether that also holds for commands that end by themselves, because they use the same files as a run."""
 
     def apply_to(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
         """Make a command exclusive, unless it ends by itself or does not write as root."""
-        if ends or not _writes_as_root(command):
+        if (ends and not self.all_writes) or not _writes_as_root(command):
             return command
         guard_args = (self.busy, self.lock, _describe_command(f"{command.about} for {self.whose}", now))
         return command.after(scripts.load("lock/beside"), *guard_args)

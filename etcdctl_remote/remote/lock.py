@@ -163,9 +163,9 @@ def _new_lock(fleet: Fleet, who: str, task: str, now: datetime | None, path: str
         fleet.spread(lock.held, lambda held: held.close(max(0.0, deadline - time.monotonic())))
 
 
-def beside(fleet: Fleet, whose: str, path: str = Layout.LOCK) -> Fleet:
+def beside(fleet: Fleet, whose: str, path: str = Layout.LOCK, *, all_writes: bool = False) -> Fleet:
     """Return the fleet for a task that takes no lock. Its open-ended commands start only where no other run is active."""
-    return _with_terms(fleet, Beside(path, busy_file(path), whose))
+    return _with_terms(fleet, Beside(path, busy_file(path), whose, all_writes))
 
 
 def _with_terms(fleet: Fleet, terms: Terms) -> Fleet:

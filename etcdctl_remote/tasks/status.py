@@ -114,17 +114,21 @@ def may(
     """Ask whether an action on a member is safe now.
 
     Runs the safety check that other tasks run before they disturb a member,
-    and shows which members count for the quorum. Changes nothing. Exits 0 if
-    the action is safe, and 4 if it is refused or puts the quorum at risk.
+    and shows which members count for the quorum. For a stop or a restart, it
+    also tries the unit's next start. Changes nothing. Exits 0 if the action is
+    safe, and 4 if it is refused or puts the quorum at risk.
 
     Example: `etcdctl-remote may --act restart --node n2`
     """
     from ..console.views.may import verdict_document, verdict_table
     from ..operations.status.may import may as operation
     from ..operations.status.may import refuse_bad_arguments
+    from .runner.open_session import open_session
 
     refuse_bad_arguments(choose_inventory(inventory), act, node)
-    answer = look("may", lambda session: operation(session, act, node), inventory, output)
+    policy = read_policy("may", "command")  # for the trial start
+    with open_session(choose_inventory(inventory), policy, ui=user_interface(screen(output))) as session:
+        answer = operation(session, act, node)
     screen(output).result(verdict_table(answer), verdict_document(answer))
     if not answer.yes_is_enough:  # refused, or allowed only at a risk to the quorum
         raise Exit(code=4)
@@ -133,7 +137,7 @@ def may(
 @command
 @helps(
     command="the arguments for etcdctl, in one pair of quotes (required)",
-    node="run it on this node (default: the first reachable node)",
+    node="run it on this node (default: the first whose member runs)",
 )
 def etcdctl(context: Context, command: str = "", inventory: str = "", node: str = "") -> None:
     """Run an etcdctl command on a node.

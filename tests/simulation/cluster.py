@@ -28,6 +28,7 @@ from etcdctl_remote.plan.step import Plan, Stage, Step
 from etcdctl_remote.plan.steps.data import DeleteData, MoveAside, SetAside
 from etcdctl_remote.plan.steps.install import InstallRelease
 from etcdctl_remote.plan.steps.leadership import MoveLeader
+from etcdctl_remote.plan.steps.next_start import TryNextStart
 from etcdctl_remote.plan.steps.node import (
     CreateUser,
     ForgetUnit,
@@ -226,7 +227,7 @@ class ClusterWorld:
             case TrialStart(version=version):
                 assert version in machine.releases, "asked before it is there"
                 assert machine.user, "asked before there is its user"
-            case LoadUnit() | TakeBackup():
+            case LoadUnit() | TakeBackup() | TryNextStart():
                 pass
             case StartEtcd():
                 self.start(step.host)

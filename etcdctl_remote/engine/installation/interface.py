@@ -113,6 +113,10 @@ class Installation(ABC):
         """Plan trial starts for those of these members whose settings cannot be checked by an observation."""
         return ()
 
+    def restart_trials(self, state: ClusterState, nodes: Collection[str]) -> Iterable[Stage]:
+        """Plan the trial starts for members that are to stop, and to start again with the files that they have now."""
+        return self.trial_stages(nodes)
+
     def setup_steps(self, state: ClusterState, node: str, identity: bytes) -> Iterable[Step]:
         """Plan the files that a stopped host needs, to start as a member of a new cluster."""
         return ()

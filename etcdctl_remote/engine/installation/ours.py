@@ -8,17 +8,20 @@ from dataclasses import dataclass, replace
 from typing import Self
 
 from ...desired.host.spec import FileSpec
+from ...desired.layout import Layout
 from ...errors import Refused
-from ...observed.state import ClusterState, Data
+from ...observed.state import ClusterState, Data, HostState
 from ...pki.renewal import refuse_other_nodes
 from ...plan.step import LossNote, Plan, Stage, Step
 from ...plan.steps.install import InstallRelease, UnpackPackage
+from ...plan.steps.next_start import TryNextStart
 from ...plan.steps.node import CreateUser, InstallUnit, WriteFiles
+from ...remote.runners import OUR_UNIT
 from ...values.secret import Login
 from .. import tokens
 from ..rollout import apply, restore_state
 from ..rollout.checks.safety import refuse_non_members, refuse_unrestorable
-from ..rollout.desired_state import DesiredState
+from ..rollout.desired_state import DesiredState, as_paths
 from ..rollout.host_notes import HostNote, missed_endings
 from ..rollout.install import install_steps
 from ..rollout.lost_certificates import require_certificates
@@ -82,6 +85,27 @@ class OurInstallation(Installation):
 
     def refuse_unrestartable(self, state: ClusterState, nodes: Collection[str]) -> None:
         refuse_non_members(self.desired, state)
+
+    def restart_trials(self, state: ClusterState, nodes: Collection[str]) -> Iterator[Stage]:
+        """Try the units of healthy members, unless a unit is known to be just what `deploy` has tried."""
+        hosts = (state.hosts[name] for name in nodes)
+        steps = tuple(
+            TryNextStart(host.node, str(OUR_UNIT), config.data, config.paths.wal_dir, cwd="/", reloads=True)
+            for host in hosts
+            if (config := host.installed)
+            and host.health.ok
+            and not host.old_unit
+            and self._may_be_edited(host)
+        )
+        if steps:
+            yield Stage("Try the next start", steps)
+
+    def _may_be_edited(self, host: HostState) -> bool:
+        if host.dropins or self.prepared is None:
+            return True
+        desired = as_paths(self.desired.spec(self.cluster.node(host.node), host, formed=True))
+        unit = host.paths.get(Layout.UNIT)
+        return unit is None or unit.sha256 != desired[Layout.UNIT].sha256
 
     def restart_notes(self) -> Iterator[str]:
         return tokens.restart_notes(self.session)

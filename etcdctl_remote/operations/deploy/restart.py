@@ -4,7 +4,7 @@ Dangers, and what is done about them:
 
 - A member without its data, user or binaries keeps running, but would not start again: it is refused.
 - A member that reaches its peers only over old connections would be isolated by a restart: new ones are tested first.
-- Settings that etcd rejects may wait in another tool's unit: they are tried before any member stops.
+- Settings that etcd rejects may wait in an edited unit: they are tried before any member stops.
 - A second unavailable member costs the quorum: the gate is asked before each restart.
 - Without a quorum, one member alone cannot become healthy: the members restart together. Unless they report that they
   have no quorum, the operator must confirm an outage. If a member could not be asked, it may serve: the task is refused.
@@ -71,7 +71,7 @@ def plan(installation: Installation, state: ClusterState, nodes: Sequence[str]) 
     due = order(reachable, state)
     together = len(due) > 1 and not state.may_have_quorum
     plan_restarts = _together if together else _one_by_one
-    stages = (*installation.trial_stages(due), *plan_restarts(installation, state, due))
+    stages = (*installation.restart_trials(state, due), *plan_restarts(installation, state, due))
     unreachable = [name for name in selected if name not in state.hosts]
     return Plan(
         f"restart {', '.join(due) or 'no member'} of {cluster.name}",

@@ -1,21 +1,29 @@
-"""Ask the gate (the safety check before a step) whether members may be stopped, restarted or the like now. Only observes."""
+"""Ask the gate (the safety check before a step) whether members may be stopped, restarted or the like now.
+
+Only a trial start shows whether an edited unit works. It disturbs no member, and leaves nothing on the host.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from ...desired.inventory import reader
+from ...engine.installation.choice import installation_of
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.session import Session
-from ...errors import UsageError, refuse_mistakes
+from ...errors import Refused, UsageError, refuse_mistakes
 from ...observed.health import MemberView
+from ...observed.state import ClusterState
 from ...plan import conditions
 from ...plan import quorum_gate as gate
+from ...plan.journal import operator
 from ...plan.quorum_gate import Act, Intent, Verdict
 from ...plan.quorum_view import QuorumView, quorum_view
-from ...values.codes import with_code
+from ...plan.step import Step, ignore_progress
+from ...remote.lock import beside
+from ...values.codes import Coded, with_code
 
 
 @dataclass(frozen=True)
@@ -59,12 +67,31 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
     view = quorum_view(state)
     _refuse_unknown(session, view, nodes)
     verdict = gate.may([Intent(action, node) for node in nodes], state)
-    start_obstacles = (
-        conditions.would_start(node)(state) for node in nodes if action in (Act.STOP, Act.RESTART)
-    )
-    needs_repair = with_code("needs-repair", filter(None, start_obstacles))  # None: that member would start
-    verdict = replace(verdict, refusals=(*verdict.refusals, *needs_repair))
-    return GateAnswer(action, tuple(nodes), view.members, verdict)
+    refusals = verdict.refusals
+    if action in (Act.STOP, Act.RESTART):
+        obstacles = (conditions.would_start(node)(state) for node in nodes)  # None: that member would start
+        refusals = (*refusals, *with_code("needs-repair", filter(None, obstacles)))
+        refusals = refusals or tuple(_failed_trials(session, state, nodes))
+    return GateAnswer(action, tuple(nodes), view.members, replace(verdict, refusals=refusals))
+
+
+def _failed_trials(session: Session, state: ClusterState, nodes: Sequence[str]) -> Iterator[Coded]:
+    """Run the trials of a restart. Without the lock, they run only on hosts where no other task is at work."""
+    healthy = [name for name, host in state.hosts.items() if name in nodes and host.health.ok]
+    stages = installation_of(session).restart_trials(state, healthy)
+    trials = {step.host: step for stage in stages for step in stage.steps}
+    fleet = beside(session.fleet, f"a trial by {operator()}", all_writes=True)
+
+    def run(trial: Step) -> str | None:
+        return trial.run(fleet.hosts[trial.host], ignore_progress)
+
+    remarks, failures = fleet.ask(trials, run, "try the next start")
+    for name, remark in remarks.items():
+        if remark:
+            session.ui.warn(f"{name}: {remark}")
+    for problem in failures.values():
+        code = "needs-repair" if problem.code == Refused.code else problem.code
+        yield Coded(code, str(problem.message)).with_fix(problem.hint)
 
 
 def _refuse_unknown(session: Session, view: QuorumView, nodes: Sequence[str]) -> None:

@@ -21,6 +21,7 @@ from pathlib import Path
 
 from ...engine import tokens
 from ...engine.confirmation import confirm_and_execute
+from ...engine.installation.ours import OurInstallation
 from ...engine.rollout import apply
 from ...engine.rollout.checks.data_unchanged import data_unchanged
 from ...engine.rollout.checks.safety import refuse_non_members
@@ -112,7 +113,7 @@ def plan(
     refuse_unfit(desired.cluster, state, due, may_be_stopped=due)
     refuse_too_few(desired.cluster, state)
     _refuse_hosts({name: boots[name] for name in due})
-    stages: list[Stage] = []
+    stages = list(OurInstallation(session, desired).restart_trials(state, due))
     for name in due:
         stages += _plan_turn(session, desired, state, request, name=name, due=due)
     notes: list[str] = []

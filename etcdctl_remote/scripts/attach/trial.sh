@@ -93,7 +93,7 @@ receive "$@"
 put_in_place "$@"
 set +e
 {
-  property EnvironmentFiles | sed 's/ (ignore_errors=.*//'
+  property EnvironmentFiles | sed '/etcdctl-remote.first-start/d; s/ (ignore_errors=.*//'
   property FragmentPath
   property DropInPaths
 } | tr '\n' ' '

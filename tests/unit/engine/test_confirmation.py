@@ -136,6 +136,7 @@ def test_only_known_places_run_a_step_without_a_plan():
         "engine/rollout/trials/new_settings.py",
         "operations/backups/without_quorum.py",
         "operations/recovery/ending.py",
+        "operations/status/may.py",
     }
 
 

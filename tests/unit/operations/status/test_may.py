@@ -8,10 +8,11 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.console.views.may import verdict_document
-from etcdctl_remote.errors import UsageError
+from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.operations.status.may import may
+from etcdctl_remote.plan.steps.next_start import TryNextStart
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.builders import deployed_world, desired_cluster
 from tests.simulation.fake_hosts import replay_session
@@ -32,6 +33,33 @@ def session_that_observes(desired, *states: ClusterState):
     """Return a session whose observations give these states in turn. Its fleet has only the hosts' names."""
     names_only = Fleet(dict.fromkeys(states[-1].hosts))  # type: ignore[arg-type]
     return replace(replay_session(desired, *states), fleet=names_only)
+
+
+@pytest.fixture(autouse=True)
+def broken_units(monkeypatch: pytest.MonkeyPatch) -> set[str]:
+    """Return the nodes whose trial start fails; at first, none."""
+    nodes: set[str] = set()
+
+    def run(step: TryNextStart, *_: object) -> None:
+        if step.host in nodes:
+            raise Refused(f"{step.host}: {step.unit} would not start", "correct that")
+
+    monkeypatch.setattr(TryNextStart, "run", run)
+    return nodes
+
+
+def test_a_failed_trial_forbids_only_what_stops_that_member(tmp_path: Path, broken_units: set[str]) -> None:
+    desired = desired_cluster(tmp_path)
+    state = deployed_world(desired).observe()
+    broken_units.add("n2")
+
+    def refusals(act: str, node: str) -> list[tuple[str, str]]:
+        verdict = may(session_that_observes(desired, state), act, [node]).verdict
+        return [(line.code, line) for line in verdict.refusals]
+
+    expected = [("needs-repair", "n2: etcd.service would not start; correct that")]
+    assert refusals("restart", "n2") == refusals("stop", "n2") == expected
+    assert refusals("restart", "n1") == refusals("defragment", "n2") == []
 
 
 def test_an_election_is_waited_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
