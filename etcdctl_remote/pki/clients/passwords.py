@@ -46,7 +46,7 @@ def write(store: Store, logins: Mapping[str, Login]) -> None:
     text = Secret(json.dumps(entries, indent=1).encode() + b"\n")
     is_plain = store.keys.spec.protect == "none"
     written = text.reveal if is_plain else store.seal(text)
-    hint = "the previous passwords are still in use; fix the disk problem, then run the task again"
+    hint = "fix the disk problem, then run the task again: it does what is left"
     with disk.explain_write_errors("the passwords", store.root, hint), disk.hold_lock(store.root / ".lock"):
         disk.put(store.root / (FILE if is_plain else SEALED), written)
         disk.delete_key(store.root / (SEALED if is_plain else FILE))

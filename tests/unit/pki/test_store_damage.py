@@ -184,8 +184,10 @@ def test_a_full_disk_leaves_the_old_state(store: Store, cluster: ClusterSpec) ->
             raise OSError(errno.ENOSPC, "No space left on device", change)
 
     desired = replace(cluster, pki=PkiSpec(names=("x.example",)))
-    with pytest.raises(Failed, match="No space left on device"), before_each_change(fill_disk):
+    with pytest.raises(Failed, match="No space left on device") as failure, before_each_change(fill_disk):
         store.save(store.prepare(desired, NOW))
+    # The store also writes after the members have switched, so it cannot say which certificates are in use.
+    assert failure.value.hint == "fix the disk problem, then run the task again: it does what is left"
     assert store.prepare(cluster, NOW).unsaved_changes == ()
     store.save(store.prepare(desired, NOW))
     assert not list(store.root.rglob(".partial-*"))
