@@ -50,6 +50,11 @@ class Health:
         return self.serves_reads or self.learning
 
     @property
+    def unheard(self) -> bool:
+        """Whether it is healthy, but systemd still waits to hear that, and will stop it at a timeout."""
+        return self.ok and self.unit.sub == "start" and bool(self.unit.start_timeout)
+
+    @property
     def lacks_leader(self) -> bool:
         """Whether it reports that it has no leader."""
         return self.status.leader == 0 if self.status else self.leaderless_by_metrics

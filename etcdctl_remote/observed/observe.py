@@ -17,6 +17,7 @@ from ..values import untrusted
 from .data.location import find_stray
 from .diagnosis.overrides import find_overrides
 from .diagnosis.start_sources import read_sources
+from .diagnosis.unit_process import stray_process
 from .host.answer import parse
 from .state import HostState, clock
 
@@ -62,7 +63,9 @@ def observe(cluster: ClusterSpec, question: Question, host: Host) -> HostState:
     )
     observed = replace(observed, stray=find_stray(cluster.paths, observed))
     sources = read_sources(scripts.sections(output).get("sources", []))
-    return replace(observed, overrides=find_overrides(cluster, observed, sources))
+    return replace(
+        observed, overrides=(*stray_process(observed), *find_overrides(cluster, observed, sources))
+    )
 
 
 def same_activity(observed: HostState, host: Host) -> bool:

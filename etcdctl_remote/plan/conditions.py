@@ -221,7 +221,7 @@ def why_unhealthy(state: ClusterState, node: str) -> str:
     if host is None:
         return state.unreachable.get(node) or "not observed"
     if host.health.ok:
-        return ""
+        return "etcd serves, but systemd still waits for its start" if host.health.unheard else ""
     if not host.unit.running:
         details = filter(None, (host.unit.sub, host.unit.result))  # a static pod has no result
         return f"etcd is {host.unit.active} ({', '.join(details)})"

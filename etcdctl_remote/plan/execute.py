@@ -23,6 +23,7 @@ from functools import partial
 
 from ..errors import Overdue, Problem, Refused, TimedOut, TooSoon, Unreachable, error_text
 from ..observed.host.disk import full
+from ..observed.host.unit_state import YOUNG
 from ..observed.state import MAX_ANSWER_AGE, AllLinks, ClusterState, HostState, clock
 from ..remote.fence import FencedHost, StartBy
 from ..remote.fleet import Fleet
@@ -323,6 +324,8 @@ def _is_confirmed_outage(gate: Gate | None, state: ClusterState) -> bool:
 
 
 def _will_not_get_ready(host: HostState, state: ClusterState) -> bool:
+    if host.health.unheard:  # a wrapper may first test etcd, and then tell systemd itself
+        return (host.unit.age or 0) > YOUNG
     if host.unit.running:  # a learner that has no room for its snapshot stays silent, and never exits
         return host.endpoint is None and full(host) and any(member.learner for member in state.members)
     # kubelet and container engines start etcd with a delay, so it may still come up.

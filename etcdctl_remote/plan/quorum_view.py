@@ -160,6 +160,8 @@ def _host_trouble(name: str, host: HostState) -> str:
         return Coded("host-busy", leaving)
     if host.unit.ending:
         return Coded("restarting", f"etcd is about to restart on {name}")
+    if host.health.unheard:
+        return Coded("restarting", f"systemd will stop etcd on {name}, whose start it still waits for")
     if host.booted is not None and host.booted < JUST_BOOTED:
         return Coded("just-booted", f"{name} booted only {host.booted:.0f} s ago")
     return ""

@@ -22,6 +22,7 @@ from .other_clusters import describe_cloned_host, describe_other_data
 from .remedies import Remedy, wording_of
 from .split import serves_alone
 from .start_obstacles import current_obstacle, missing_files, obstacles
+from .unit_process import unheard_start
 
 EARLY_EXITS = 2
 """How often etcd may exit during startup and still come up, for example after a briefly full disk."""
@@ -33,7 +34,7 @@ def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle
     """Say what is wrong on a member's own host; None if nothing is seen there."""
     host = state.hosts[name]
     if host.health.ok or "member list" in host.denied:  # it answers, so only its next start can be at risk
-        return next(iter(obstacles(host)), missing_files(host) if host.missing_files else None)
+        return next(iter(obstacles(host)), missing_files(host) if host.missing_files else unheard_start(host))
     if copies := [other.node for other in state.hosts.values() if other.copy_of == name]:
         fix = f"keep its data, and stop etcd on {copies[0]} first"
         return Obstacle(f"{copies[0]} has taken its place", fix, Basis.CERTAIN)
@@ -68,7 +69,7 @@ def describe_problem(host: HostState, cause: Obstacle) -> str:
     if cause in host.overrides:
         warning = "is running but must not be restarted" if host.unit.running else "must not be started"
         return f"{warning}: {symptom}"
-    if host.unit.running and host.unit.active == "active":
+    if host.health.unheard or (host.unit.running and host.unit.active == "active"):
         if obstacles(host):
             return f"is running but would not start again: {symptom}. Do not restart it"
         return f"is running, but {symptom}"
@@ -128,9 +129,13 @@ def nodes_with_own_cause(cluster: ClusterSpec, state: ClusterState) -> set[str]:
 
 
 def unhealthy_notes(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
-    """Describe the members that run but are unhealthy, or are healthy between two crashes on a full disk."""
-    crashed = [name for name, host in state.serving.items() if host.unit.crashes and full(host)]
+    """Describe the members that run but are unhealthy, or are healthy only until a full disk or systemd ends them."""
+    doomed = [
+        name
+        for name, host in state.serving.items()
+        if host.health.unheard or (host.unit.crashes and full(host))
+    ]
     return {
         name: f"{name} {describe_unhealthy(cluster, state, name)}"
-        for name in sorted((*state.up_but_not_serving, *crashed))
+        for name in sorted((*state.up_but_not_serving, *doomed))
     }

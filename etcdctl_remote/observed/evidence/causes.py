@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import posixpath
 
-from ...remote.runners import Unit
 from ..basis import Basis
 from ..diagnosis.next_start import Obstacle
-from ..diagnosis.remedies import Remedy, runner_on, wording_on
+from ..diagnosis.remedies import Remedy, wording_on
 from ..diagnosis.start_obstacles import fails_to_start
 from . import unit_options
 from .clues import concerned_options, is_ours, restricting_option
@@ -19,7 +18,7 @@ _NEVER_READY = ("forking", "dbus", "oneshot")
 
 
 def cause_in(member: HostEvidence) -> Obstacle | None:
-    rules = (_other_process, _systemd_cannot_run_etcd, _wrong_type, _closed_path, _own_network)
+    rules = (_systemd_cannot_run_etcd, _wrong_type, _closed_path, _own_network)
     cause = next(filter(None, (rule(member) for rule in rules)), None)
     if cause is None:
         return None
@@ -36,19 +35,6 @@ def doubts_account(member: HostEvidence) -> bool:
     return any(is_edited or not is_ours(member, option) for option in accounts)
 
 
-def _other_process(member: HostEvidence) -> tuple[str, str] | None:
-    runner = runner_on(member.observed)
-    if not isinstance(runner, Unit) or member.observed.unit.active == "active":
-        return None
-    for pid, cgroup in member.holders.items():  # the processes that have the database open
-        if cgroup and runner.name not in cgroup.split("/"):
-            return (
-                f"an etcd that {runner} has not started uses its data: process {pid} in {posixpath.basename(cgroup)}",
-                f"it may be serving clients, so find out who has started it. If {runner} is to take over, stop that process",
-            )
-    return None
-
-
 def _systemd_cannot_run_etcd(member: HostEvidence) -> tuple[str, str] | None:
     if not member.log.could_not_run:
         return None
@@ -63,7 +49,9 @@ def _systemd_cannot_run_etcd(member: HostEvidence) -> tuple[str, str] | None:
 
 def _wrong_type(member: HostEvidence) -> tuple[str, str] | None:
     for option in unit_options.with_names(member.options, ("Type",)):
-        if option.value in _NEVER_READY and (member.holders or member.unit.get("Result") == "timeout"):
+        if option.value in _NEVER_READY and (
+            member.is_database_open or member.unit.get("Result") == "timeout"
+        ):
             symptom = f"with {option}, systemd never counts etcd as started, and stops it after a timeout"
             return symptom, f"set Type=notify in {option.place}"
     return None

@@ -61,8 +61,7 @@ class HostEvidence:
     paths: tuple[NamedPath, ...] = ()
     changed: tuple[str, ...] = ()
     """Its files that have changed since the last start in which it served."""
-    holders: Mapping[int, str] = field(default_factory=dict)
-    """The control group of each process that has its database open."""
+    is_database_open: bool = False
     flags: tuple[str, ...] = ()
     """The flags in the file of our own unit. If the member is down, there is no process to read them from."""
 
@@ -108,7 +107,6 @@ def _loaded_files(setup: MemberSetup | None) -> list[str]:
 def parse(member: HostEvidence, output: str, ready: float = 0.0) -> HostEvidence:
     """Add the script's answer. `ready` is when etcd last began to serve, for a log that is not in the journal."""
     sections = scripts.sections(output)
-    holders = (re.fullmatch("([0-9]{1,9}) (.*)", line) for line in sections.get("holders", ()))  # PID CGROUP
     return replace(
         member,
         options=in_force(_options(sections.get("options", ()))),
@@ -119,7 +117,7 @@ def parse(member: HostEvidence, output: str, ready: float = 0.0) -> HostEvidence
         flags=tuple(map(untrusted.line, sections.get("flags", ()))),
         paths=tuple(_paths(sections.get("paths", ()))),
         changed=tuple(dict.fromkeys(_changed_files(sections, ready))),
-        holders={int(holder[1]): _text(holder[2]) for holder in holders if holder},
+        is_database_open=bool(sections.get("holders")),
     )
 
 

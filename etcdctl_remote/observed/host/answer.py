@@ -128,6 +128,8 @@ def _size(text: str) -> int:
 _VERSION = re.compile(r"[0-9]{1,4}(\.[0-9]{1,4}){2}")
 BUILD = re.compile(r"[0-9][A-Za-z0-9.+~:-]{0,99}")
 """The version of a Debian package."""
+_TIME_SPAN = re.compile(r"[1-9][0-9a-z. ]{1,40}")
+"""A limit of systemd, such as `1min 30s`. Neither `infinity` nor `0` is one."""
 _MACHINE = re.compile(r"[a-z0-9_]{1,32}")
 """What `uname -m` says."""
 
@@ -159,7 +161,15 @@ def _unit(answer: Mapping[str, list[str]]) -> UnitState:
         directories=directories_in(answer.get("flags", [])),
         load=show.get("LoadState", ""),
         frozen=_frozen(show.get("FreezerState", ""), answer.get("state", [])),
+        start_timeout=untrusted.matching(_TIME_SPAN, show.get("TimeoutStartUSec")),
+        stray=_stray(_fields(answer.get("stray", []))),
     )
+
+
+def _stray(fields: Mapping[str, str]) -> str:
+    if not (pid := _number(fields.get("StrayPID", ""))):
+        return ""
+    return f"process {pid} in {untrusted.quotable(fields.get('StrayGroup', ''), 100)}"
 
 
 def _frozen(freezer: str, state: list[str]) -> str:

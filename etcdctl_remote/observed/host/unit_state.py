@@ -63,6 +63,10 @@ class UnitState:
     """systemd's LoadState: whether it accepts the unit."""
     frozen: str = ""
     """What holds the process still: `signal` or `freezer`; empty if nothing does."""
+    start_timeout: str = ""
+    """How long systemd waits for an attached member to get ready, in its own words; empty if for ever."""
+    stray: str = ""
+    """Names an etcd process that has the member's database open, and does not belong to the unit."""
 
     @property
     def running(self) -> bool:

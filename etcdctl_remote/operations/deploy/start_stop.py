@@ -256,7 +256,7 @@ def _why_not_to_start(state: ClusterState, host: HostState) -> str:
         return clone
     if host.unit.enabled == "masked":
         return describe_masked(host)
-    if host.overrides and not host.unit.running:  # settings that would change its identity, members or data
+    if host.overrides and (host.unit.stray or not host.unit.running):
         return str(host.overrides[0])
     return hidden_data(host)
 
@@ -306,6 +306,7 @@ def plan_stop(cluster: ClusterSpec, state: ClusterState, generation: Generation 
     if state.has_quorum:  # without a quorum, a lost member cannot be removed
         refuse_unlisted(unlisted, "If a host is lost for good, run `remove-node --name NAME` first")
     _refuse_without_data(cluster, state)
+    refuse_obstacles(state, (name for name, host in state.hosts.items() if host.unit.stray))
     refuse_obstacles(state, (name for name, host in up.items() if obstacles_to_stop(host)), anyway=BY_HAND)
     note = LossNote(
         f"every client of {cluster.name} stops working: a Kubernetes control plane becomes read-only or "

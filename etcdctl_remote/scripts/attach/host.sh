@@ -6,7 +6,7 @@
 # Writes: nothing.
 
 . lib/disk.sh
-. lib/etcd_processes.sh
+. lib/holders.sh
 . lib/holds.sh
 . lib/host_activity.sh
 . lib/section.sh
@@ -28,18 +28,16 @@ nl='
 
 # $1 a process id. A member keeps running if its data is deleted, so the known process counts without a database.
 take_if_member() {
-  if [ "$1" = "$known_pid" ]; then
+  if [ "$1" = "$known_pid" ] || holds_database "$1"; then
     pid=$1
-    return
   fi
-  for descriptor in "/proc/$1"/fd/*; do
-    [ ! "$descriptor" -ef "$data/member/snap/db" ] || pid=$1
-  done
 }
 
 # The options for more properties
 describe_unit() {
-  systemctl show -p LoadState -p ActiveState -p SubState -p UnitFileState -p Result -p Job -p NRestarts -p FreezerState "$@" -- "$service" || exit
+  unit=$(systemctl show -p LoadState -p ActiveState -p SubState -p UnitFileState -p Result -p Job -p NRestarts \
+    -p FreezerState -p TimeoutStartUSec "$@" -- "$service") || exit
+  printf '%s\n' "$unit"
 }
 
 describe_process() {
@@ -63,7 +61,9 @@ uname -m
 date +%s.%N
 section unit
 if [ -n "$service" ] && [ -z "$wrapped" ]; then
-  describe_unit -p MainPID -p ExecMainStartTimestampMonotonic
+  describe_unit -p Id -p Type -p MainPID -p ExecMainStartTimestampMonotonic
+  section stray
+  print_stray_process "$unit"
 elif [ -n "$service" ]; then
   describe_unit
   describe_process

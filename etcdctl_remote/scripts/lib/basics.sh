@@ -54,7 +54,7 @@ each_line() {
 ask_systemd() {
   unit=$(systemctl show "${service:-etcd.service}" -p ActiveState -p SubState -p MainPID -p UnitFileState \
     -p FragmentPath -p DropInPaths -p NeedDaemonReload -p Result -p Job -p NRestarts -p ExecMainStartTimestampMonotonic \
-    -p LoadState -p FreezerState -p User -p Group -p SupplementaryGroups -p AmbientCapabilities -p EnvironmentFiles \
+    -p Id -p Type -p LoadState -p FreezerState -p User -p Group -p SupplementaryGroups -p AmbientCapabilities -p EnvironmentFiles \
     -p ExecStartPre -p ExecStartPost -p ExecStart -p Environment -p UnsetEnvironment)
   find_value "$unit" MainPID=
   pid=${value:-0}

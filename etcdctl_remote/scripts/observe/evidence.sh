@@ -5,7 +5,7 @@
 # Writes: nothing.
 
 . lib/as_user.sh
-. lib/etcd_processes.sh
+. lib/holders.sh
 . lib/section.sh
 
 # Of a variable only the name is printed, and of an option that is not listed only that it has a value.
@@ -40,11 +40,7 @@ print_last_ready() {
 
 # $1 a process id
 print_if_holder() {
-  for descriptor in "/proc/$1"/fd/*; do
-    [ "$descriptor" -ef "$data/member/snap/db" ] || continue
-    echo "$1 $(sed -n 's/^\(0:\|[0-9]*:name=systemd\)://p' "/proc/$1/cgroup" | tail -n 1)"
-    return
-  done
+  ! holds_database "$1" || echo "$1"
 }
 
 # $1 a path. Prints the first folder on the way to it that etcd's user cannot enter, or else the last entry that exists.

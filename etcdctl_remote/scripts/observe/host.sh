@@ -16,6 +16,7 @@
 . lib/client.sh
 . lib/disk.sh
 . lib/foreign.sh
+. lib/holders.sh
 . lib/host_activity.sh
 . lib/installed_unit.sh
 . lib/listens.sh
@@ -102,6 +103,8 @@ describe_host() {
 }
 
 describe_installation() {
+  section stray
+  print_stray_process "$unit"
   section installed
   printf '%s\n' "data=$data" "wal=$wal" "config=$config" "etcdctl=$etcdctl" "endpoint=$endpoint" \
     "token=$token" "members=$members" "by=$overriding_dropin"
