@@ -166,11 +166,12 @@ def _with_host(state: ClusterState, node: str, **fields: Any) -> ClusterState:
 
 def judges_health(gate: Gate) -> None:
     """Which meanings of healthy hold for a unit, a status, a read and a denial."""
-    meanings = ("serves_reads", "learning", "ok", "may_vote", "uncertain", "stalled")
+    meanings = ("serves_reads", "learning", "ok", "may_vote", "uncertain", "stalled", "unheard")
     ready, starting, stopping = (UnitState(each, pid=7) for each in ("active", "activating", "deactivating"))
     follows = cluster_state([Voter()]).hosts["n1"].endpoint
     alone = replace(follows, leader=0)
     learner = replace(follows, learner=True)
+    awaited = replace(starting, sub="start", start_timeout="1min 30s")
     for answers, holds in (
         ((ready, follows, True, {}), "serves_reads ok may_vote"),
         ((ready, None, True, {"endpoint status": "denied"}), "serves_reads ok may_vote"),
@@ -182,6 +183,10 @@ def judges_health(gate: Gate) -> None:
         ((ready, learner, False, {}), "learning ok may_vote uncertain"),
         ((ready, replace(learner, leader=0), False, {}), ""),
         ((starting, None, False, {}), "may_vote stalled"),
+        ((awaited, None, False, {}), "may_vote stalled"),
+        ((awaited, follows, True, {}), "serves_reads ok may_vote unheard"),
+        ((replace(awaited, start_timeout=""), follows, True, {}), "serves_reads ok may_vote"),
+        ((replace(awaited, sub="start-post"), follows, True, {}), "serves_reads ok may_vote"),
         ((stopping, None, False, {}), "may_vote"),
         ((UnitState("activating"), None, False, {}), ""),
     ):
@@ -268,6 +273,7 @@ def sees_links(gate: Gate) -> None:
 def sees_hosts(gate: Gate) -> None:
     """A host that goes down, changes packages, came up a moment ago, or whose etcd is about to restart."""
     state = cluster_state([Voter()] * 3)
+    awaited = UnitState("activating", "start", pid=7, start_timeout="1min 30s")
     for fields, why, leaving in (
         ({"halting": "reboot is scheduled"}, "n1 is shutting down (reboot is scheduled)", True),
         ({"packaging": "dpkg (process 7)"}, "packages are being changed on n1 (dpkg (process 7))", True),
@@ -275,6 +281,7 @@ def sees_hosts(gate: Gate) -> None:
         ({"booted": 15.0}, "", False),
         ({"booted": None}, "", False),
         ({"unit": UnitState("active", "running", pid=7, job=3)}, "etcd is about to restart on n1", False),
+        ({"unit": awaited}, "systemd will stop etcd on n1, whose start it still waits for", False),
     ):
         member = _members_by_name(gate, _with_host(state, "n1", **fields))["n1"]
         assert (member.host_trouble, bool(member.leaving)) == (why, leaving), fields
