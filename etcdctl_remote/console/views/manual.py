@@ -56,7 +56,7 @@ def render_markdown(text: str, topic: str, paint: Paint, width: int) -> str:
 
 
 def _plain_text(text: str, topic: str) -> str:
-    """Join the lines, drop the stars of emphasis, and turn a link to `backups.md#restore` into `help backups restore`."""
+    """Join the lines, drop the stars of emphasis, and turn a link to `safety.md#dangers` into `help safety dangers`."""
 
     def replace_markup(match: re.Match[str]) -> str:
         if not match["target"]:

@@ -10,6 +10,7 @@ import json
 import re
 import shlex
 from datetime import timedelta
+from functools import partial
 
 import boto3
 import pytest
@@ -17,6 +18,7 @@ import pytest
 from etcdctl_remote.backups.listing import store_manifest
 from etcdctl_remote.backups.open import open_backup_store
 from etcdctl_remote.backups.provenance import Provenance
+from etcdctl_remote.backups.versioned_buckets import hidden_backups
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.backups.copies import find_latest, find_named
 from tests.contract.object_stores import KEYS, moto
@@ -147,3 +149,14 @@ def test_an_emptied_bucket_gives_its_newest_backup_back(s3, fill_bucket):
         find_latest([store], "demo", NOW, Provenance())
     run_advised_delete(s3, str(caught.value))
     assert find_latest([store], "demo", NOW, Provenance()).best_first[0].name == NEWEST
+
+
+def test_hidden_backups_are_found_on_later_pages_of_the_list(s3, fill_bucket, monkeypatch):
+    store = fill_bucket(LOCKED)
+    for backup in BACKUPS:
+        store.remove(backup.name)
+    on_one_page = hidden_backups(store, "demo")
+    assert [backup.name for backup in on_one_page] == [NEWEST, MIDDLE, OLDEST]
+
+    monkeypatch.setattr(store, "query", partial(store.query, MaxKeys=2))
+    assert hidden_backups(store, "demo") == on_one_page
