@@ -279,6 +279,3 @@ def audit(context: Context, inventory: str = "", output: str = "text", run: str 
     default_limit = None if output == "json" else history.DEFAULT_RUN_COUNT
     runs, older = history.newest_runs(lines, last or default_limit, out.warn)
     out.result(history.runs_table(runs, older=older), history.runs_document(runs))
-
-
-TASKS = (health, status, may, etcdctl, logs, audit)
