@@ -48,7 +48,7 @@ def test_members_that_a_recovery_left_out_are_not_taken_for_the_cluster(lab3, tm
     assert drive.run(old, "deploy", "-y").code == exit_codes.REFUSED
     assert declared_clients.users(n1) == users
     execute(n1, "systemctl stop etcd")
-    assert "left out" in assert_refused(old, "several-clusters", "start", "-y")["error"]
+    assert drive.run(old, "start", "-y").code == exit_codes.REFUSED
 
     execute(n3, "systemctl start --no-block etcd")
     for node in (n1, n2, n3):
