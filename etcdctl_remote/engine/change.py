@@ -93,6 +93,7 @@ class ChangeRun:
 
     def _session_with_hooks(self, parts: Sequence[Part]) -> Session:
         def before_stage(stage: Stage) -> None:
+            self.session.guards.before_stage(stage)
             for part in parts:
                 part.before_stage(_confirm_without_canary(self.session, Plan("")), stage)
 

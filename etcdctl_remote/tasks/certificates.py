@@ -15,6 +15,7 @@ from ..desired.inventory.durations import parse_duration
 from ..engine.session.task_policy import StoreUse, TaskPolicy, read_policy, refuse_attached
 from ..engine.session.user_interface import UserInterface
 from ..errors import UsageError, collect_into, refuse_mistakes
+from ..values.ending import BY_DEPLOY
 from .certificate_store import certs_backup, certs_init, certs_restore
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import (
@@ -222,7 +223,7 @@ def certs_revoke(
     revoke = functools.partial(operation, options=options)
     journal_flags = {"name": name, "serial": serial, "crl": bool(crl)}
     store = StoreUse.IMPORTS_REVOCATIONS if crl else StoreUse.INSTALLS
-    policy = TaskPolicy("certs.revoke", store=store, clients=None)
+    policy = TaskPolicy("certs.revoke", store=store, clients=None, ending=BY_DEPLOY)
     run_and_report(
         policy, revoke, flags, lambda plan: describe_success(load(path)), journal_flags=journal_flags
     )

@@ -10,8 +10,9 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..desired.inventory.durations import parse_duration
-from ..engine.session.task_policy import ClientUpdate, StoreUse, TaskPolicy, rebuild_policy, upkeep_policy
+from ..engine.session.task_policy import DEPLOY, PLAN, StoreUse, TaskPolicy, rebuild_policy, upkeep_policy
 from ..errors import UsageError
+from ..values.ending import BY_DEPLOY, Ending
 from .check import check
 from .runner.deferred import Deferred
 from .runner.flags import choose_inventory, command, helps
@@ -29,15 +30,12 @@ from .runner.running import (
 if TYPE_CHECKING:
     from .runner.running import Operation
 
-DEPLOY = TaskPolicy(
-    "deploy", clients=ClientUpdate(sets_auth=True, admits=True), sets_recipients=True, ends_rebuild=True
-)
 # `start` and `stop` must also work without a certificate store, and during an unfinished restore.
 _START_OR_STOP = dataclasses.replace(
     upkeep_policy("start"), store=StoreUse.OPTIONAL, needs_users=False, during_restore=True
 )
 START = dataclasses.replace(_START_OR_STOP, during_adoption=True, ends_rebuild=True)
-_STOP = dataclasses.replace(_START_OR_STOP, task="stop", needs_all_hosts=True)
+_STOP = dataclasses.replace(_START_OR_STOP, task="stop", needs_all_hosts=True, ending=Ending("stop"))
 
 
 @command
@@ -103,10 +101,9 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
     from .runner.open_session import open_session
 
     out = screen(output)
-    policy = dataclasses.replace(DEPLOY, task="plan", mode="read", needs_users=False)
-    with open_session(choose_inventory(inventory), policy, ui=user_interface(out)) as session:
+    with open_session(choose_inventory(inventory), PLAN, ui=user_interface(out)) as session:
         # A dry run of `deploy`, with the parts that follow it: clients, backup schedule and Patroni.
-        deploy_plan = run_with_parts(session, consent_on(out, yes=False, dry_run=True), policy, operation)
+        deploy_plan = run_with_parts(session, consent_on(out, yes=False, dry_run=True), PLAN, operation)
     show_plan(out, deploy_plan)
     if deploy_plan:  # it has steps
         raise Exit(code=5)
@@ -217,7 +214,8 @@ def restart(
 
     refuse_unknown(node, load(choose_inventory(flags.inventory)))
     on_success = "every restarted member is healthy"
-    run_and_report(upkeep_policy("restart"), operation, flags, on_success, journal_flags={"node": node})
+    policy = upkeep_policy("restart", Ending.of("restart", node=node))
+    run_and_report(policy, operation, flags, on_success, journal_flags={"node": node})
 
 
 @changing
@@ -255,7 +253,8 @@ def reboot(
     journal_flags = {"node": node, "run": bool(run), "if_needed": if_needed}
     on_success = "every member is back and healthy"
     reboot_hosts = functools.partial(operation, request=request)
-    run_and_report(upkeep_policy("reboot"), reboot_hosts, flags, on_success, journal_flags=journal_flags)
+    policy = upkeep_policy("reboot", Ending.of("reboot", node=node, run=bool(run), if_needed=if_needed))
+    run_and_report(policy, reboot_hosts, flags, on_success, journal_flags=journal_flags)
 
 
 @command
@@ -298,7 +297,10 @@ def destroy(
 def _remove_cluster(flags: ChangeFlags, *, delete_data: bool, outdated: bool) -> None:
     from ..operations.deploy.destroy import destroy
 
-    policy = dataclasses.replace(_destroy_policy(outdated=outdated), writes_units=False, clients=None)
+    ending = Ending.of("destroy", delete_data=delete_data)
+    policy = dataclasses.replace(
+        _destroy_policy(outdated=outdated), writes_units=False, clients=None, ending=ending
+    )
     operation = functools.partial(destroy, delete_data=delete_data, outdated=outdated)
     undo_hint = "" if delete_data else "; `destroy --undo` brings it back"
     on_success = f"the cluster is removed from its hosts{undo_hint}"
@@ -308,7 +310,7 @@ def _remove_cluster(flags: ChangeFlags, *, delete_data: bool, outdated: bool) ->
 def _undo_destroy(flags: ChangeFlags, date: str, *, outdated: bool) -> None:
     from ..operations.deploy.undo_destroy import undo_destroy
 
-    policy = _destroy_policy(outdated=outdated)
+    policy = dataclasses.replace(_destroy_policy(outdated=outdated), ending=BY_DEPLOY)
     operation = functools.partial(undo_destroy, date=date)
     on_success = "the cluster runs with its data again. Next: `health`, and `backup.schedule` if you had one"
     run_and_report(policy, operation, flags, on_success, journal_flags={"undo": True})

@@ -10,6 +10,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..engine.session.task_policy import ClientUpdate, TaskPolicy, upkeep_policy
+from ..values.ending import Ending
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import ChangeFlags, changing, look, run_and_report, screen
 
@@ -19,10 +20,14 @@ if TYPE_CHECKING:
     from ..plan.step import Plan
 
 
-def _member_change(task: str, leaving: str = "") -> TaskPolicy:
+def _member_change(task: str, ending: Ending, leaving: str = "") -> TaskPolicy:
     """Describe a change of the member list. `leaving` is a removed node, which clients must no longer use."""
     return TaskPolicy(
-        task, needs_all_hosts=False, changes_members=True, clients=ClientUpdate(leaving=leaving)
+        task,
+        needs_all_hosts=False,
+        changes_members=True,
+        clients=ClientUpdate(leaving=leaving),
+        ending=ending,
     )
 
 
@@ -85,7 +90,8 @@ def add_node(
     arguments.refuse_unknown_names(choose_inventory(flags.inventory), *name)
     add_members = functools.partial(operation, named=tuple(dict.fromkeys(name)))
     on_success = "every new member is a healthy voter, confirmed by a majority. Next: `members`"
-    run_and_report(_member_change("add-node"), add_members, flags, on_success, journal_flags={"name": name})
+    policy = _member_change("add-node", Ending.of("add-node", name=name))
+    run_and_report(policy, add_members, flags, on_success, journal_flags={"name": name})
 
 
 @changing
@@ -104,7 +110,7 @@ def promote(context: Context, flags: ChangeFlags, name: str = "") -> None:
 
     arguments.refuse_unknown_names(choose_inventory(flags.inventory), name)
     promote_learner = functools.partial(operation, name=name)
-    policy = replace(_member_change("promote"), writes_units=False)
+    policy = replace(_member_change("promote", Ending.of("add-node", name=name)), writes_units=False)
     run_and_report(policy, promote_learner, flags, "the member is a voter", journal_flags={"name": name})
 
 
@@ -126,7 +132,10 @@ def remove_node(context: Context, flags: ChangeFlags, name: str = "") -> None:
     arguments.remove_node(choose_inventory(flags.inventory), name)  # checks the flags
     remove_member = functools.partial(operation, name=name)
     on_success = "the member is removed from the cluster, confirmed by a majority"
-    policy = replace(_member_change("remove-node", leaving=name), writes_units=False, repairs_data=True)
+    ending = Ending.of("remove-node", name=name)
+    policy = replace(
+        _member_change("remove-node", ending, leaving=name), writes_units=False, repairs_data=True
+    )
     run_and_report(policy, remove_member, flags, on_success, journal_flags={"name": name})
 
 
@@ -153,8 +162,11 @@ def replace_node(context: Context, flags: ChangeFlags, name: str = "", with_: st
     journal_flags = {"name": name, "with": with_}
     on_success = "the new member is a healthy voter, confirmed by a majority"
     leaving = name if with_ not in ("", name) else ""  # a node that replaces itself stays in the inventory
+    ending = Ending.of("replace-node", name=name, with_=leaving and with_)
     policy = replace(
-        _member_change("replace-node", leaving=leaving), during_adoption=not leaving, repairs_data=True
+        _member_change("replace-node", ending, leaving=leaving),
+        during_adoption=not leaving,
+        repairs_data=True,
     )
     run_and_report(policy, replace_member, flags, on_success, journal_flags=journal_flags)
 
@@ -189,7 +201,8 @@ def readdress(context: Context, flags: ChangeFlags, name: str = "", address: str
         "every moved member is healthy at its new address and connected to the others. "
         "Next: give the new endpoints to applications that are not under `clients`"
     )
-    policy = TaskPolicy("readdress", ends_rebuild=True)  # moving all members together rebuilds the cluster
+    ending = Ending.of("readdress", name=name, address=address)
+    policy = TaskPolicy("readdress", ends_rebuild=True, ending=ending)  # moving all together is a rebuild
     with hint_on_lost_host("readdress", choose_inventory(flags.inventory)):
         run_and_report(policy, move_members, flags, on_success, journal_flags=journal_flags)
 

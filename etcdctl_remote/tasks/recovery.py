@@ -13,6 +13,7 @@ from invoke.context import Context
 from ..engine.session.cache import work_folder
 from ..engine.session.task_policy import rebuild_policy, upkeep_policy
 from ..errors import UsageError
+from ..values.ending import Ending
 from .runner.allow import parse_allowed
 from .runner.flags import choose_inventory, helps
 from .runner.running import ChangeFlags, changing, consent_on, run_and_report, screen, user_interface
@@ -86,7 +87,9 @@ def restore(
                 raise UsageError(mistake, f"for example {example}")
         keys = _namespace_keys(namespace[0]) if namespace else _selection(prefix, key)
         use = _use(prefix=prefix, key=key, namespace=namespace, overwrite=overwrite, foreign=foreign)
-        _restore_keys(flags, from_ or revision, keys, use, foreign=foreign, overwrite=overwrite)
+        selection = {"prefix": prefix, "key": key, "namespace": namespace}
+        ending = Ending.of("restore", **selection, overwrite=overwrite, foreign=foreign)
+        _restore_keys(flags, from_ or revision, keys, use, ending, foreign=foreign, overwrite=overwrite)
         return
     if undo and (from_ or foreign):
         raise UsageError(
@@ -162,6 +165,7 @@ def _restore_keys(
     source: str | int,
     keys: Selection | NamespaceKeys,
     use: BackupUse,
+    ending: Ending,
     *,
     foreign: bool,
     overwrite: bool,
@@ -189,8 +193,18 @@ def _restore_keys(
         name = f"revision {chosen}" if isinstance(chosen, int) else chosen.name
         journal_flags = {"from": name, "overwrite": overwrite}
         on_success = functools.partial(describe_success, keys)
-        policy = upkeep_policy("restore keys")
+        origin = (
+            ("revision", str(chosen))
+            if isinstance(chosen, int)
+            else ("from", _lasting_name(str(source), name))
+        )
+        policy = upkeep_policy("restore keys", replace(ending, flags=(origin, *ending.flags)))
         run_and_report(policy, put_back, flags, on_success, journal_flags=journal_flags)
+
+
+def _lasting_name(source: str, name: str) -> str:
+    """Name a backup for a later run: `latest` may then be another one, and a URL may hold a password."""
+    return source if Path(source).is_file() else name
 
 
 def choose_backup(

@@ -9,6 +9,7 @@ from invoke.context import Context
 
 from ..engine.session.task_policy import TaskPolicy
 from ..errors import UsageError
+from ..values.ending import Ending
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import ChangeFlags, changing, look, run_and_report, screen
 
@@ -73,7 +74,7 @@ def upgrade(context: Context, flags: ChangeFlags, to: str = "", pause: bool = Fa
     target = parse_upgrade_target(to)
     load(choose_inventory(flags.inventory))  # refuses an invalid inventory
     upgrade_members = functools.partial(operation, request=UpgradeRequest(target, pause))
-    policy = TaskPolicy("upgrade", clients=None)
+    policy = TaskPolicy("upgrade", clients=None, ending=Ending.of("upgrade", to=to))
     run_and_report(policy, upgrade_members, flags, "done", journal_flags={"to": to, "pause": pause})
 
 
@@ -101,7 +102,7 @@ def downgrade(context: Context, flags: ChangeFlags, to: str = "") -> None:
 
         return operation(session, consent, target, exact=is_exact)
 
-    policy = TaskPolicy("downgrade", clients=None)
+    policy = TaskPolicy("downgrade", clients=None, ending=Ending.of("downgrade", to=to))
     run_and_report(policy, downgrade_members, flags, "done. Next: `backup`", journal_flags={"to": to})
 
 

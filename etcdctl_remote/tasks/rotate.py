@@ -12,6 +12,7 @@ from invoke.context import Context
 from ..desired.inventory.durations import parse_duration
 from ..engine.session.task_policy import ClientUpdate, TaskPolicy
 from ..errors import UsageError, collect_into, refuse_mistakes
+from ..values.ending import BY_DEPLOY, Ending
 from .runner.deferred import Deferred
 from .runner.flags import choose_inventory, helps
 from .runner.running import ChangeFlags, changing, run_and_report
@@ -96,7 +97,9 @@ def rotate_certs(
         includes_clients = not node and (not only or "client" in _split_kinds(only))
         # With `to_renew=None`, clients get new certificates only for those that have expired.
         clients = ClientUpdate(to_renew=due if includes_clients and not back else None)
-        policy = replace(RENEWAL, unshared=unshared, writes_units=back, clients=clients)
+        renewal = Ending.of("rotate-certs", only=only, node=node, within=within, force=force)
+        ending = BY_DEPLOY if back else renewal
+        policy = replace(RENEWAL, unshared=unshared, writes_units=back, clients=clients, ending=ending)
         operation = Deferred(lambda: _renewal(due, back=back))
         journal_flags = {"only": only, "node": node, "within": within, "force": force, "back": back}
         run_and_report(policy, operation, flags, "done", journal_flags=journal_flags, quiet=if_needed)
@@ -105,7 +108,8 @@ def rotate_certs(
 def _change_passwords(flags: ChangeFlags, *, unshared: bool) -> None:
     from ..operations.clients.part import change_passwords
 
-    policy = replace(RENEWAL, unshared=unshared, clients=ClientUpdate(sets_auth=True, new_passwords=True))
+    clients = ClientUpdate(sets_auth=True, new_passwords=True)
+    policy = replace(RENEWAL, unshared=unshared, clients=clients, ending=BY_DEPLOY)
     run_and_report(policy, change_passwords, flags, "done", journal_flags={"passwords": True})
 
 
@@ -113,7 +117,8 @@ def _replace_cas(flags: ChangeFlags, request: CaRequest, ca_only: str, *, unshar
     from ..operations.certificates.replace_ca import replace_ca
 
     clients = ClientUpdate(new_ca="client" in request.which)
-    policy = TaskPolicy("rotate-certs", clients=clients, unshared=unshared)
+    ending = Ending.of("rotate-certs", ca=not ca_only, ca_only=ca_only)
+    policy = TaskPolicy("rotate-certs", clients=clients, unshared=unshared, ending=ending)
     operation = functools.partial(replace_ca, task=request)
     journal_flags = {"ca": ca_only or "all", "pause": request.pause}
     run_and_report(policy, operation, flags, "done", journal_flags=journal_flags)

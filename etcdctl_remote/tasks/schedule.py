@@ -10,6 +10,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..engine.session.task_policy import upkeep_policy
+from ..values.ending import Ending
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import ChangeFlags, look, run_and_report, screen
 
@@ -71,8 +72,9 @@ def backup_schedule(
     )
     journal_flags = {"every": every, "keep": keep, "days": days, "max_size": max_size, "remove": remove}
     flags = ChangeFlags(inventory, output, yes, dry_run)
+    ending = Ending.of("backup.schedule", every=every, keep=keep, days=days, max_size=max_size, remove=remove)
     run_and_report(
-        upkeep_policy("backup.schedule"), set_timers, flags, on_success, journal_flags=journal_flags
+        upkeep_policy("backup.schedule", ending), set_timers, flags, on_success, journal_flags=journal_flags
     )
     if not remove:
         cron_line = schedule.cron(load(choose_inventory(inventory)), _program())

@@ -12,6 +12,7 @@ from invoke.exceptions import Exit
 from ..desired.inventory.durations import parse_duration
 from ..engine.session.task_policy import upkeep_policy
 from ..errors import UsageError
+from ..values.ending import Ending
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import ChangeFlags, changing, look, run_and_report, screen
 
@@ -52,7 +53,9 @@ def defrag(
     defragment = functools.partial(operation, thresholds=Thresholds(free, size), budget=budget, nodes=node)
     journal_flags = {"node": node, "free": free, "size": size, "budget": budget}
     on_success = "every member has caught up"
-    run_and_report(upkeep_policy("defrag"), defragment, flags, on_success, journal_flags=journal_flags)
+    limits = {"free": str(free), "size": str(size), "budget": str(budget)}  # as text, because 0 is a value
+    policy = upkeep_policy("defrag", Ending.of("defrag", node=node, **limits))
+    run_and_report(policy, defragment, flags, on_success, journal_flags=journal_flags)
 
 
 @changing

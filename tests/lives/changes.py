@@ -74,7 +74,7 @@ def _texts(life, path):
 
 UPGRADE = Change(
     tasks=("upgrade",),
-    codes=("mixed-versions", "downgrade-unfinished", "upgrade-unfinished"),
+    codes=("mixed-versions", "downgrade-unfinished", "upgrade-unfinished", "version-change-unfinished"),
     is_open=_versions_differ,
 )
 CA_REPLACEMENT = Change(

@@ -154,6 +154,17 @@ def mentions_open_record(line: str) -> bool:
     return mentions_unfinished(line) and "old password" not in line
 
 
+def assert_is_named(terminal: Terminal, advice: Sequence[str], start: Moment, command: str) -> None:
+    """Assert that `status` names unfinished work or the killed command, or that `plan` is empty. A trial changes nothing."""
+    steps = terminal.world.done[len(start.world.done) :]
+    has_changed = any("accepts its settings" not in title for _, title in steps)
+    is_named = any(map(mentions_unfinished, advice)) or command in commands_in(advice)
+    if has_changed and not is_named:
+        assert terminal.run("plan").code == 0, (
+            f"`plan` is not empty after {steps[-1]}, and `status` is silent"
+        )
+
+
 def _differing_items(actual: dict, expected: dict) -> dict:
     return {key: value for key, value in actual.items() if value != expected[key]}
 
@@ -219,8 +230,10 @@ class Change:
             self.terminal.return_to(moment)
             self.terminal.transcript = []
             mishap(self.terminal)
-            self.write_meanwhile(was_unfinished=any(map(mentions_unfinished, self.advice())))
+            advice = self.advice()
+            self.write_meanwhile(was_unfinished=any(map(mentions_unfinished, advice)))
             try:
+                self.assert_is_named(advice)
                 self.follow_status(commands_run=[], also_try=[self.command])
             except AssertionError as failure:
                 failures.append(
@@ -231,6 +244,9 @@ class Change:
         titles = [failure.partition("\n")[0] for failure in failures]
         if failures:
             pytest.fail("\n".join([*titles, "", failures[0]]), pytrace=False)
+
+    def assert_is_named(self, advice: Sequence[str]) -> None:
+        assert_is_named(self.terminal, advice, self.start, self.command)
 
     def follow_status(
         self, commands_run: list[str], also_try: Collection[str] = (), postponed: Sequence[str] = ()

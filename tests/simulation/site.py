@@ -65,6 +65,9 @@ class SiteWorld(ClusterWorld):
     manifests: dict[str, str] = field(default_factory=dict)
     """The manifest of each node's last scheduled backup."""
 
+    lock_holder: str = ""
+    """The JSON in the lock of a run that is going on."""
+
     away: set[str] = field(default_factory=set)
     """The hosts that have no power."""
     returned: set[str] = field(default_factory=set)  # the hosts that were away and are back
@@ -170,13 +173,17 @@ class SiteHost(NamedHost):
         marker = self._text(IDENTITY) if MARKER in self.machine.paths else ""
         return _sections(marker=marker, installed=f"token={self.machine.flag('initial-cluster-token')}")
 
-    def _read_record(self, certificates, note, record) -> str:
+    def _read_record(self, certificates, note, record, lock) -> str:
         return _sections(
-            certificates=self._target(certificates), note=self._text(note), record=self._text(record)
+            lock=self.world.lock_holder,
+            certificates=self._target(certificates),
+            note=self._text(note),
+            record=self._text(record),
         )
 
-    def _write_record(self, text, certificates, path, size) -> str:
-        if in_use := self._target(certificates):
+    def _write_record(self, text, certificates, path, size, uninstalled) -> str:
+        former = self._text(path).partition("\n")[0] if uninstalled else ""
+        if in_use := self._target(certificates) or former:
             self.machine.paths[path] = PathState("file", text=f"{in_use}\n{text.decode()}\n")
         return ""
 

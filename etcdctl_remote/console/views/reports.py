@@ -170,6 +170,10 @@ def _tolerance(status: Status) -> Cell:
         return Cell(f"the cluster accepts no writes while the alarm {alarms} is active", "red")
     if status.writes_fail:
         return Cell("the cluster has a quorum, but writes time out", "red")
+    if needed := [item.nodes[0] for item in status.findings if item.advice.code == "last-endpoint"]:
+        return Cell(
+            f"no spare endpoint: the loss of {join_words(needed)} cuts off the old port's clients", "yellow"
+        )
     if tolerates == 0:
         return Cell("no spare member: one more failure stops the cluster", "yellow")
     return Cell(f"tolerates the loss of {pluralize(tolerates, 'more member')}", "green")

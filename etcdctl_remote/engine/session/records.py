@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from ...observed.host.change_record import HostRecord, Record, SharedCopy
+    from ...observed.host.change_record import HostRecord, LockHolder, Record, SharedCopy, Work
 
 
 @dataclass(frozen=True)
@@ -18,6 +18,18 @@ class Records:
     unasked_hosts: int = 0  # how many hosts could not be asked
     backup: Mapping[str, HostRecord] = field(default_factory=dict)
     """The record in a backup's manifest, by the backup's name. It gets a vote if most hosts are blank."""
+    running: LockHolder | None = None
+    """Another run that holds the lock."""
+    unfinished: list[Work] = field(default_factory=list)
+    """The work of earlier runs that has not ended. What this run takes over, or finds done, is removed in place."""
+
+    def with_unfinished(self) -> Records:
+        """Collect the work whose end no host has recorded, except that of the task which is running."""
+        logs = [host.work for host in self.hosts.values() if host.record]
+        begun = dict.fromkeys(work for log in logs for work in log.unfinished)
+        not_ended = (work for work in begun if not any(log.has_end_of(work) for log in logs))
+        unfinished = (work for work in not_ended if not (self.running and self.running.task == work.by.task))
+        return replace(self, unfinished=sorted(unfinished, key=lambda work: work.number))
 
     @property
     def voters(self) -> dict[str, HostRecord]:

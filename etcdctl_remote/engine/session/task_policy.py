@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Literal
 from ...desired.inventory.abilities import allows
 from ...errors import Refused
 from ...values.codes import Coded
+from ...values.ending import Ending
 
 if TYPE_CHECKING:
     from ...desired.inventory.model import ClusterSpec
@@ -114,6 +115,9 @@ class TaskPolicy:
     """Whether hosts may get a CA that `pki.shared` lacks; None if the task has no `--unshared`."""
     backup: BackupRecord | None = None
     """The record in the backup that the task restores. It is used in place of the records of blank hosts."""
+    ending: Ending | None = None
+    """The command that finishes the task if its run does not end; the hosts record it. None for a task that has a note of
+    its own (a restore, an adoption), makes one request, or repairs a fault for which `status` advises it anyway."""
 
     @property
     def installs(self) -> bool:
@@ -128,7 +132,17 @@ class TaskPolicy:
         return self.clients is not None and self.clients.sets_auth
 
 
-def upkeep_policy(task: str) -> TaskPolicy:
+DEPLOY = TaskPolicy(
+    "deploy",
+    clients=ClientUpdate(sets_auth=True, admits=True),
+    sets_recipients=True,
+    ends_rebuild=True,
+    ending=Ending("deploy"),
+)
+PLAN = replace(DEPLOY, task="plan", mode="read", needs_users=False)
+
+
+def upkeep_policy(task: str, ending: Ending | None = None) -> TaskPolicy:
     """Describe a change that installs nothing from this folder, and needs only a majority of the hosts."""
     return TaskPolicy(
         task,
@@ -137,6 +151,7 @@ def upkeep_policy(task: str) -> TaskPolicy:
         writes_units=False,
         clients=None,
         keeps_schedule=False,
+        ending=ending,
     )
 
 

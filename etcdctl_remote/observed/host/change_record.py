@@ -1,12 +1,16 @@
-"""The record that every change leaves on the hosts: who made it, and with which store and inventory. It has no secret."""
+"""The record that every change leaves on the hosts: who made it, and with which store and inventory. It has no secret.
+
+The same file has the `WorkLog`, which is no part of the `Record`: hosts do not vote on it, and no backup has it.
+"""
 
 from __future__ import annotations
 
 import json
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field, replace
+from datetime import datetime
 from functools import cache
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal, TypeVar, cast
 
 from pydantic import AfterValidator, Field, TypeAdapter
 
@@ -17,10 +21,14 @@ from ...desired.layout import Layout
 from ...pki.history import Stamp
 from ...remote.host import Command, Host
 from ...values import untrusted
+from ...values.ending import Ending
 
 Text = Annotated[str, AfterValidator(lambda text: untrusted.clean(text, 20_000).replace("`", "'"))]
 Word = Annotated[str, Field(pattern=r"^[A-Za-z0-9_][A-Za-z0-9._:-]{0,199}$")]
 Number = Annotated[int, Field(ge=0, le=untrusted.MAX_INT64)]
+MAX_WORK_NUMBER = 10**9
+MAX_UNFINISHED = 50
+T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -78,6 +86,39 @@ class SharedCopy:
 
 
 @dataclass(frozen=True)
+class Work:
+    """A change that has begun."""
+
+    number: Number
+    by: Author
+    ending: Ending
+
+    def __post_init__(self) -> None:
+        datetime.fromisoformat(self.by.at)  # a ValueError, like the next one, makes the log count as damaged
+        if not self.ending.is_valid:
+            raise ValueError("no task records this command")
+
+
+@dataclass(frozen=True)
+class WorkLog:
+    """What one host knows of the changes up to the `latest` number: all have ended, except the `unfinished` ones."""
+
+    latest: Annotated[int, Field(ge=0, le=MAX_WORK_NUMBER)] = 0
+    unfinished: Annotated[tuple[Work, ...], Field(max_length=MAX_UNFINISHED)] = ()
+
+    def has_end_of(self, work: Work) -> bool:
+        return work.number <= self.latest and all(work.number != other.number for other in self.unfinished)
+
+
+@dataclass(frozen=True)
+class LockHolder:
+    """The run that holds a host's lock."""
+
+    who: Text
+    task: Text
+
+
+@dataclass(frozen=True)
 class Record:
     cluster: Word
     by: Author
@@ -102,23 +143,39 @@ class Record:
         """Whether the shared location lacks this state of the store."""
         return not (self.shared and self.store and self.shared.number == self.store.number)
 
-    def encode(self) -> str:
+    def encode(self, work: WorkLog | None = None) -> str:
         """Return the record as one line of JSON, in ASCII."""
-        return json.dumps(asdict(self), sort_keys=True)
+        return json.dumps(asdict(self) | ({"work": asdict(work)} if work else {}), sort_keys=True)
+
+
+@dataclass(frozen=True)
+class _WithWork:
+    work: WorkLog
 
 
 @cache
-def _adapter() -> TypeAdapter[Record]:
-    return TypeAdapter(Record)
+def _adapter(kind: type) -> TypeAdapter[Any]:
+    return TypeAdapter(kind)
+
+
+def _parse(kind: type[T], text: str) -> T | None:
+    try:
+        parsed: T = _adapter(cast(type, kind)).validate_json(text)
+    except ValueError:
+        return None
+    return parsed
 
 
 def decode(text: str, cluster: str) -> Record | None:
     """Read a record; None if it is damaged, or another cluster's."""
-    try:
-        record = _adapter().validate_json(text)
-    except ValueError:
-        return None
-    return record if record.cluster == cluster else None
+    record = _parse(Record, text)
+    return record if record and record.cluster == cluster else None
+
+
+def _decode_work(text: str) -> WorkLog:
+    """Read a host's log. It is empty if it is damaged, or if a release before 0.8.0 has written the record."""
+    found = _parse(_WithWork, text)
+    return found.work if found else WorkLog()
 
 
 @dataclass(frozen=True)
@@ -129,6 +186,8 @@ class HostRecord:
     """The name of the certificates in use, which is a hash of their files; empty if etcd is not installed."""
     record: Record | None = None
     restore_note: str = ""
+    work: WorkLog = WorkLog()
+    holder: LockHolder | None = None
 
 
 def read(cluster: ClusterSpec, host: Host, seconds: float) -> HostRecord:
@@ -137,7 +196,7 @@ def read(cluster: ClusterSpec, host: Host, seconds: float) -> HostRecord:
     The record's `store` is dropped if the host has got other certificates since the record was written. A release
     before 0.4.0 installs certificates without leaving a record.
     """
-    paths = cluster.paths.certificates, cluster.paths.restore_note, Layout.LAST_CHANGE
+    paths = cluster.paths.certificates, cluster.paths.restore_note, Layout.LAST_CHANGE, Layout.LOCK
     about = "read the record of the last change"
     command = Command(scripts.load("record/read"), paths, about=about, writes=False, timeout=seconds)
     answer = scripts.sections(host.run(command).text)
@@ -147,4 +206,11 @@ def read(cluster: ClusterSpec, host: Host, seconds: float) -> HostRecord:
     has_changed = directory not in ("", directory_then)
     if record and record.store and has_changed and directory != record.store.directories.get(host.name):
         record = replace(record, store=None)
-    return HostRecord(directory, record, " ".join(answer.get("note", ())))
+    holder = "".join(answer.get("lock", ()))
+    return HostRecord(
+        directory,
+        record,
+        " ".join(answer.get("note", ())),
+        work=_decode_work("".join(text)),
+        holder=_parse(LockHolder, holder) if holder else None,
+    )

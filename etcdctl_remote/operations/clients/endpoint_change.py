@@ -215,12 +215,17 @@ def _certified_names(session: Session) -> set[str]:
     return {name for leaf in generation.leaves.values() for name in leaf.names}
 
 
-def _deliver_first(session: ConfirmedSession, state: ClusterState, name: str) -> None:
-    """If some client may know no endpoint but that of the member `name`, give the clients new files now."""
+def depending_on(session: Session, state: ClusterState, name: str) -> list[Place]:
+    """List the places that may know no endpoint but that of the member `name`."""
     other_urls = [
         url for other, url in _endpoints(session).items() if other != name and other in state.serving
     ]
-    if not (stranded := _stranded_places(session, other_urls)):
+    return _stranded_places(session, other_urls)
+
+
+def _deliver_first(session: ConfirmedSession, state: ClusterState, name: str) -> None:
+    """If some client depends on the member `name`, give the clients new files now."""
+    if not (stranded := depending_on(session, state, name)):
         return
     behind = deliver(session.allowing(*STEPS), ClientUpdate())
     if failed := {str(place): behind[place] for place in stranded if place in behind}:

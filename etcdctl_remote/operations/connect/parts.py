@@ -21,6 +21,7 @@ from ...plan.step import Plan
 from ..auth import node_users
 from ..backups.schedule_part import SchedulePart
 from ..clients.endpoint_change import EndpointChange
+from ..clients.last_endpoint import LastEndpoint
 from ..clients.part import ClientsPart
 from ..compare.part import RevisionsPart
 from ..members.ending import MemberNotesPart
@@ -84,6 +85,8 @@ def _run(
         if managed and policy.clients:
             yield EndpointChange(session)
             yield ClientsPart(session, policy.clients)
+        if managed and not (policy.clients or policy.writes_units):
+            yield LastEndpoint(session)
         if managed and policy.keeps_schedule:
             yield SchedulePart(session)
         if managed:

@@ -17,6 +17,7 @@ from ...local.background import start_in_background
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.pem_files import parse_bundle
 from ...observed.certificates.unloadable_files import with_unusable
+from ...observed.clients.old_port import last_on_old_port
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.best_copy import DataDoubt, advise_rebuild
 from ...observed.diagnosis.data_loss import quorum_has_data
@@ -36,7 +37,8 @@ from ..backups.baselines import Fall, local_baselines, remember_fall, revision_f
 from ..backups.newer_records import newer_records
 from ..compare.revisions import RevisionGap, observed_gap
 from ..unfinished.in_etcd import has_our_pause
-from ..unfinished.traces import has_left_inventory_version, has_traces, trace_paths
+from ..unfinished.running import describe_running, is_being_done
+from ..unfinished.traces import has_traces, trace_paths
 from .auth_faults import AuthFindings, ask_about_auth, not_checked
 from .connection_faults import connection_faults
 from .connection_report import ConnectionFaults, PriorFindings
@@ -48,11 +50,12 @@ from .stop_signals import MINUTE, find_told_to_stop, read_recent_logs
 from .write_trial import write_faults
 
 if TYPE_CHECKING:
+    from ..unfinished.recorded import Left
     from .evidence import StatusEvidence
 
 MENDED_BY_MEMBER_CHANGE = ("even-voters", "schedule-incomplete")
 """The codes of temporary faults during a member change, which that change mends at its end."""
-LEFTOVERS = ("restore-leftovers", "version-change-unfinished")
+LEFTOVERS = ("restore-leftovers",)
 """The codes of unfinished changes that no other advice shows."""
 SLOW_EVENTS = 10
 """The number of slow events in a minute that is worth a note. A few are normal, for example after a start."""
@@ -67,6 +70,7 @@ class _StatusFacts:
     network: ConnectionFaults
     cert_days: Mapping[str, int | None]
     unfinished: Sequence[Coded]
+    recorded: Sequence[Left]  # other work that the hosts record as begun, and not as ended
     logs: Mapping[str, Log]
     write_faults: Sequence[WriteFault]
     fall: Fall | None  # set if the revision has fallen below one that was recorded here
@@ -85,12 +89,17 @@ def status(session: Session) -> Status:
     facts = _gather_facts(session)
     state = facts.state
     network = facts.network
+    changing = (
+        *pending_change.advice(session.cluster, state),
+        *(name for left in facts.recorded for name in left.nodes),
+    )
+    last_endpoints = last_on_old_port(session.cluster, state, session.records.last)
     result = report(
         session.cluster,
         state,
         cert_days=facts.cert_days,
         served=_formed_record(facts.generation, state),
-        pending=(*pending_change.advice(session.cluster, state), *facts.doubt.nodes, *network.explained),
+        pending=(*changing, *facts.doubt.nodes, *network.explained),
         explained=network.wrong_certificates,
     )
     result = _with_connection_faults(result, state, network)
@@ -103,8 +112,10 @@ def status(session: Session) -> Status:
             *_about_writes(facts.write_faults, told_to_stop),
             *seen_findings(Layer.UNFINISHED, _urgent_changes(state, facts.unfinished)),
             *_about_members(session, facts, result.findings),
+            *_about_recorded_work(facts.recorded, last_endpoints),
         ]
     )
+    findings = _without_running_work(session, findings)
     in_doubt = (*(facts.gap.minority if facts.gap else ()), *facts.doubt.nodes)
     return replace(
         result,
@@ -157,6 +168,7 @@ def _gather_facts(session: Session) -> _StatusFacts:
         doubt=judging_data.result(),
         cert_days=cert_days,
         unfinished=unfinished,
+        recorded=_list_recorded(session, state, unfinished),
         logs=reading_logs.result(),
         write_faults=trying_writes.result(),
         fall=fall,
@@ -203,7 +215,7 @@ def _about_members(
     findings = [*causes, *facts.network.findings, *seen_findings(Layer.CONNECTION, member_changes), *findings]
     if has_store(cluster):
         findings = with_own_advice(session, state, findings)
-    if member_changes:
+    if member_changes or any(left.advice.code == pending_change.CODE for left in facts.recorded):
         findings = [finding for finding in findings if finding.advice.code not in MENDED_BY_MEMBER_CHANGE]
     if facts.generation and state.has_quorum and not restoring:
         findings += seen_findings(Layer.WARNING, unfinished_revocation(facts.generation, state))
@@ -245,7 +257,7 @@ def _with_open_changes(
     findings = [*findings, *seen_findings(Layer.MEMBER, (*facts.auth.faults, *leftovers))]
     if _is_restoring(facts.unfinished):
         findings = advise_during_restore(cluster, state, findings)
-    if not state.may_have_quorum or has_left_inventory_version(cluster, state):
+    if not state.may_have_quorum:
         # In any other case, the members' own answers have already produced a finding on mixed versions.
         mixed_versions = (change for change in facts.unfinished if change.code == "mixed-versions")
         findings += seen_findings(Layer.MEMBER, mixed_versions)
@@ -303,6 +315,29 @@ def _list_unfinished(session: Session, state: ClusterState, *, paused: bool) -> 
     from ..unfinished.changes import unfinished_changes  # noqa: PLC0415 (slow to load)
 
     return unfinished_changes(session, state)
+
+
+def _list_recorded(session: Session, state: ClusterState, unfinished: Iterable[Coded]) -> list[Left]:
+    if not session.records.unfinished:
+        return []
+    from ..unfinished.recorded import work_left  # noqa: PLC0415 (slow to load)
+
+    return work_left(session, state, {change.code for change in unfinished})
+
+
+def _about_recorded_work(
+    recorded: Iterable[Left], last_endpoints: Mapping[str, str]
+) -> Iterator[StatusFinding]:
+    yield from seen_findings(Layer.WARNING, (left.advice for left in recorded))
+    for name, reason in last_endpoints.items():
+        advice = Coded("last-endpoint", reason).with_fix("keep it running, and finish with `deploy`", ": ")
+        yield from seen_findings(Layer.WARNING, [advice], name)
+
+
+def _without_running_work(session: Session, findings: Sequence[StatusFinding]) -> tuple[StatusFinding, ...]:
+    """Say that a task is running, in place of the advice to finish it."""
+    others = (finding for finding in findings if not is_being_done(session, finding.advice))
+    return select([*seen_findings(Layer.UNFINISHED, describe_running(session)), *others])
 
 
 def _urgent_changes(state: ClusterState, unfinished: Iterable[Coded]) -> list[Coded]:

@@ -4,7 +4,8 @@ The store's history is written first, then the shared location, then the hosts. 
 folder knows the hosts' state, and the hosts name no missing file. A store has *parts*, such as its CAs, each with a digest.
 
 The record precedes the steps, because a killed run that has changed one host would otherwise leave none. A failure to
-write it is only a warning, because a full disk must not hold up its own repair.
+write it is only a warning, because a full disk must not hold up its own repair. The end is recorded only
+if the task reaches it: work that has failed is as unfinished as work that was killed.
 """
 
 from __future__ import annotations
@@ -22,16 +23,18 @@ from ...engine.session import exposed_cas
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
 from ...errors import Failed, Problem, UsageError, mark_unchanged
-from ...observed.host.change_record import Author, Entry, Record, SharedCopy, StoreState
+from ...observed.host.change_record import Author, Entry, Record, SharedCopy, StoreState, WorkLog
 from ...pki import history
 from ...pki.generation import Generation
 from ...pki.history import Stamp
 from ...plan.journal import Journal, operator
-from ...plan.step import Plan
+from ...plan.step import Plan, Stage
+from ...plan.steps.node import StartEtcd
 from ...remote.host import Command, Host
 from . import by_certificates, ca_keys, inventory_check
 from .shared_store import content_of, is_shared, not_shared, publish
 from .store_check import token_of
+from .work_tracker import WorkTracker
 
 SECONDS = 15.0  # the timeout for writing the record on a host
 MAX_STATE_NUMBER = 10**9
@@ -50,7 +53,9 @@ class Recorder:
         self._record = _starting_record(session, self._blank_record)
         hosts_have_record = any(host.record for host in session.records.hosts.values())
         self._is_first_record = not (hosts_have_record or self._record.recipients)
-        self._written: dict[str, Record] = {}
+        self._work = WorkTracker(session.records, policy, self._author)
+        self._written: dict[str, tuple[Record, WorkLog]] = {}
+        self._is_destroy = policy.ending is not None and policy.ending.task == "destroy"
         self._failed_hosts: set[str] = set()
         self._shares = session.cluster.pki.shared is not None and policy.installs  # `installs`: certificates
         self._share_failure = ""
@@ -71,6 +76,7 @@ class Recorder:
         guards = replace(
             self._session.guards,
             record_change=self.before_steps,
+            before_stage=self.before_stage,
             before_new_ca=self.before_new_ca,
             cannot_share_store=lambda: bool(self._share_failure),
         )
@@ -86,14 +92,22 @@ class Recorder:
     def before_steps(self) -> None:
         """Share the store and write the record. This runs before each part of a confirmed plan."""
         self._started = True
+        self._work.begin()
         self._update()
         if self._share_failure and not self._policy.unshared:
             self._refuse_unshared_ca()
         # Only a host that has etcd installed has a `directory` of certificates.
         self._write([name for name, host in self._session.records.hosts.items() if host.directory])
 
+    def before_stage(self, stage: Stage) -> None:
+        """Write the first record of hosts that were all blank, once they have certificates, and before etcd starts."""
+        starting = [step.host for step in stage.steps if isinstance(step, StartEtcd)]
+        if starting and self._policy.ending and not self._written:
+            self._write(starting)
+
     def finish(self) -> None:
-        """Record the task's last changes. A task that had nothing to do only adds what the record lacks."""
+        """Record the task's last changes, and its end. A task that had nothing to do only adds what the record lacks."""
+        self._work.end()
         last_record = self._session.records.last
         before = self._record
         if self._started:
@@ -101,8 +115,10 @@ class Recorder:
         may_complete_record = self._policy.installs and (last_record or self._shares)
         if self._started or may_complete_record:
             self._update()
-        if self._started or self._record != before:
+        if (self._started or self._record != before) and not self._is_destroy:
             self._write(self._session.fleet.hosts)
+        elif self._work.has_changed:
+            self._write_work()
         if self._started or last_record:
             runs = inventory_check.matched_runs(self._summary, self._record.inventory)
             self._journal.record_included_runs(runs)
@@ -239,23 +255,35 @@ class Recorder:
         return replace(host.record if host and host.record else self._blank_record, by=self._author)
 
     def _write(self, names: Collection[str]) -> None:
-        """Write the record to these hosts. A failure only warns, so that a full disk does not block its own repair."""
+        self._send({name: self._record_for(name) for name in names})
+
+    def _write_work(self) -> None:
+        """Update only the hosts' log of work: each host keeps the record that it has."""
+        records = {name: host.record for name, host in self._session.records.hosts.items() if host.record}
+        records |= {name: record for name, (record, _) in self._written.items()}
+        self._send(records, uninstalled=self._is_destroy)
+
+    def _send(self, records: Mapping[str, Record], *, uninstalled: bool = False) -> None:
+        """Write these hosts' records. A failure only warns, so that a full disk does not block its own repair."""
         fleet = self._session.fleet
         link = self._session.cluster.paths.certificates
+        log = self._work.log
 
-        def write(host: Host) -> Record:
-            text = self._record_for(host.name).encode()
-            values = link, Layout.LAST_CHANGE, str(len(text))
+        def write(host: Host) -> tuple[Record, WorkLog]:
+            text = records[host.name].encode(log)
+            values = link, Layout.LAST_CHANGE, str(len(text)), "uninstalled" if uninstalled else ""
             command = Command(
                 scripts.load("record/write"), values, about="record the change", timeout=SECONDS
             )
             host.run(command, text.encode())
-            return self._record_for(host.name)
+            return records[host.name], log
 
         due = [
             name
-            for name in names
-            if name not in self._failed_hosts and self._written.get(name) != self._record_for(name)
+            for name, record in records.items()
+            if name in fleet.hosts
+            and name not in self._failed_hosts
+            and self._written.get(name) != (record, log)
         ]
         written, failed = fleet.ask({name: fleet.hosts[name] for name in due}, write, "record")
         self._written |= written

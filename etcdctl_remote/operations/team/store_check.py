@@ -41,7 +41,9 @@ def read_records(session: Session, policy: TaskPolicy) -> Records:
     hosts, failed = fleet.ask_all(lambda host: change_record.read(cluster, host, SECONDS[policy.mode]), doing)
     if policy.installs and failed and len(failed) >= len(hosts):
         raise gather(failed, doing)
-    records = Records(hosts, unasked_hosts=len(cluster.nodes) - len(hosts))
+    holders = (host.holder for host in hosts.values() if host.holder)
+    running = None if policy.mode == "change" else next(holders, None)  # a change holds the lock itself
+    records = Records(hosts, unasked_hosts=len(cluster.nodes) - len(hosts), running=running).with_unfinished()
     most_are_blank = len(records.voters) < quorum(len(cluster.nodes))
     backup = policy.backup if most_are_blank else None
     if backup and (record := change_record.decode(backup.text, cluster.name)):
@@ -127,7 +129,7 @@ def _records_of_cluster(session: Session, policy: TaskPolicy, generation: Genera
         for name, host in records.hosts.items()
     }
     backup = {name: host for name, host in records.backup.items() if belongs_here(host.record)}
-    return replace(records, hosts=hosts, backup=backup)
+    return replace(records, hosts=hosts, backup=backup).with_unfinished()
 
 
 def _find_outdated_parts(session: Session, generation: Generation, records: Records) -> Behind:

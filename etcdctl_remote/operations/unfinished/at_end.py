@@ -45,7 +45,7 @@ def report_unfinished_after(session: Session) -> Iterator[None]:
 
 def _saw_traces(session: Session) -> bool:
     generation = session.certs.readable()
-    if session.found_unfinished or (generation and generation.rotation):
+    if session.found_unfinished or session.records.unfinished or (generation and generation.rotation):
         return True
     if not session.contact.last_seen:
         return False
@@ -56,14 +56,14 @@ def _saw_traces(session: Session) -> bool:
 
 def _unfinished_in_time(session: Session) -> list[Coded]:
     """List the unfinished changes, and never fail. If a host hangs, use the task's last observation."""
-    from .changes import unfinished_changes  # noqa: PLC0415 (slow to load)
+    from .changes import last_lines  # noqa: PLC0415 (slow to load)
     from .traces import trace_paths  # noqa: PLC0415
 
     paths = dict.fromkeys(session.fleet.hosts, trace_paths(session.cluster))
     with suppress(Problem):
         observed = result_within(SECONDS, start_in_background(session.observe, paths))
         state = observed or session.observer.last_seen
-        changes = result_within(SECONDS, start_in_background(unfinished_changes, session, state))
+        changes = result_within(SECONDS, start_in_background(last_lines, session, state))
         if changes is not None:
             return changes
     session.ui.warn("the hosts could not be checked for unfinished changes: see `status`")

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 
-from ...desired.inventory import reader
 from ...desired.inventory.abilities import allows, has_store
 from ...engine.installation.attached.record import read_restores
 from ...engine.rollout import pending_change, restore_state
@@ -21,14 +20,14 @@ from ...observed.diagnosis.status_advice import advise_one_version, downgrade_no
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState
 from ...values.codes import Coded, with_code
-from ...values.quantities import join_words
 from ..patroni.resume import still_paused
 from ..team.ca_keys import pending_lockout
-from ..team.inventory_check import version_was_changed_elsewhere
 from ..team.outdated_folder import advise_catching_up
 from .in_store import ca_replacement
 from .passwords import password_changes
-from .traces import has_left_inventory_version, other_versions_at_next_start, versions_on_hosts
+from .recorded import work_left
+from .running import is_being_done
+from .traces import versions_on_hosts
 
 
 def unfinished_changes(session: Session, state: ClusterState) -> list[Coded]:
@@ -43,6 +42,13 @@ def unfinished_changes(session: Session, state: ClusterState) -> list[Coded]:
         *ca_replacement(session.certs.readable()),
         *pending_lockout(session),
     ]
+
+
+def last_lines(session: Session, state: ClusterState) -> list[Coded]:
+    """List what is observed and what the hosts have recorded, without the work of a run that is going on."""
+    observed = unfinished_changes(session, state)
+    recorded = (left.advice for left in work_left(session, state, {change.code for change in observed}))
+    return [*(change for change in observed if not is_being_done(session, change)), *recorded]
 
 
 def unfinished_restore(session: Session, state: ClusterState) -> Iterator[Coded]:
@@ -107,8 +113,6 @@ def _version_change(session: Session, state: ClusterState) -> Iterator[Coded]:
     if not allows(cluster, "upgrade"):
         return
     versions = {f"on {node}": version for node, version in sorted(versions_on_hosts(cluster, state).items())}
-    if _inventory_lags(session, state):
-        versions[f"in {cluster.source.name}"] = cluster.version
     if downgrades := list(downgrade_notes(state)):
         yield from with_code("downgrade-unfinished", downgrades)
     elif len(set(versions.values())) > 1:
@@ -117,20 +121,6 @@ def _version_change(session: Session, state: ClusterState) -> Iterator[Coded]:
         yield Coded(
             "mixed-versions", f"a change of etcd's version ({by_node}): {_precondition(state)}{advice}"
         )
-    elif linked := other_versions_at_next_start(cluster, state):
-        starts = join_words(f"{node} would start {release}" for node, release in linked.items())
-        yield Coded(
-            "version-change-unfinished",
-            f"a change of etcd's version has not finished, and {starts} the next time: {_precondition(state)}run "
-            f"`deploy`, which puts {cluster.version} back",
-        )
-
-
-def _inventory_lags(session: Session, state: ClusterState) -> bool:
-    """Whether only the inventory lacks the members' new version. Read it again, because this run may have edited it."""
-    if not has_left_inventory_version(session.cluster, state) or version_was_changed_elsewhere(session):
-        return False
-    return reader.load(session.cluster.source).version == session.cluster.version
 
 
 def _precondition(state: ClusterState) -> str:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
 from ...engine.rollout import restore_state
-from ...engine.rollout.checks.release import is_installed, version_of
+from ...engine.rollout.checks.release import version_of
 from ...observed.state import ClusterState, Data
 from ...plan.version_conditions import downgrade_target
 
@@ -24,31 +24,11 @@ def versions_on_hosts(cluster: ClusterSpec, state: ClusterState) -> dict[str, Ve
     return {host.node: version for host in members if (version := version_of(cluster.paths.etcd, host))}
 
 
-def other_versions_at_next_start(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
-    """Return the release that each member's `etcd` symlink points to, if the member still runs another of our releases."""
-    linked = {}
-    for name, host in state.hosts.items():
-        link = host.paths.get(cluster.paths.etcd)
-        release = Layout.release_of(link.target or "") if link else None
-        running_release = Layout.release_of(host.unit.program or "")
-        if release and running_release and running_release != release:
-            linked[name] = release
-    return linked
-
-
-def has_left_inventory_version(cluster: ClusterSpec, state: ClusterState) -> bool:
-    """Whether the inventory's version is still installed, but no member has it: a task writes the inventory last."""
-    in_use = versions_on_hosts(cluster, state).values()
-    return bool(in_use) and cluster.version not in in_use and is_installed(cluster.version, state)
-
-
 def has_traces(cluster: ClusterSpec, state: ClusterState) -> bool:
     return bool(
         restore_state.unfinished_note(cluster, state)
         or any(host.old_unit or Layout.PENDING_CHANGE in host.paths for host in state.hosts.values())
         or any(member.learner for member in state.members)
         or len(set(versions_on_hosts(cluster, state).values())) > 1
-        or has_left_inventory_version(cluster, state)
-        or other_versions_at_next_start(cluster, state)
         or downgrade_target(state)
     )

@@ -28,6 +28,25 @@ def _prepare_session() -> Callable[[Session, Path, TaskPolicy], AbstractContextM
     return prepare_session
 
 
+@Deferred
+def _is_converged() -> Callable[[Session], bool]:
+    from ...operations.connect.silent_plan import is_converged
+
+    return is_converged
+
+
+def _converged_once() -> Callable[[Session], bool]:
+    """Keep the answer, because both `status` and its last lines ask."""
+    answers: list[bool] = []
+
+    def ask(session: Session) -> bool:
+        if not answers:
+            answers.append(_is_converged(session))
+        return answers[0]
+
+    return ask
+
+
 @contextmanager
 def open_session(
     path: Path,
@@ -71,8 +90,9 @@ def open_session(
         from ...engine.session.local_certificates import StoreAccess
         from ...engine.session.session import Session
 
+        access = StoreAccess(keys, root_password=root_password)
         connected = Session(
-            cluster, fleet, journal, ui, unreachable, access=StoreAccess(keys, root_password=root_password)
+            cluster, fleet, journal, ui, unreachable, access=access, is_converged=_converged_once()
         )
         yield stack.enter_context(_prepare_session(connected, path, policy))
 

@@ -31,6 +31,13 @@ class Adoption(Change):
         """Return the advice of `status`; none before any host is adopted, because `status` refuses such a cluster."""
         return [] if "is not adopted yet" in self.terminal.run("status").err else super().advice()
 
+    def assert_is_named(self, advice):
+        """While no host is adopted, there is no `plan`: the cluster must then be as before the change, or as after it."""
+        if "is not adopted yet" in self.terminal.run("status").err:
+            self.judge(commands_run=[])
+        else:
+            super().assert_is_named(advice)
+
 
 @pytest.mark.long
 @pytest.mark.parametrize("command", ["adopt", "adopt --undo"])

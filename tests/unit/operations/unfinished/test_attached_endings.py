@@ -60,6 +60,11 @@ class MemberWorld(AttachedSiteWorld, RejoinWorld):
 
 
 class AttachedChange(Change):
+    def assert_is_named(self, advice):
+        """An attached cluster has no `plan`. So without advice, it must be as before the change, or as after it."""
+        if not commands_in(advice):
+            self.judge(commands_run=[])
+
     def outcome(self):
         """Add what matters on an attached cluster to the usual outcome. Leave out the data of hosts that have none."""
         world = self.terminal.world

@@ -1,0 +1,35 @@
+"""A run that holds the lock is still going on, so what it has not done yet is not unfinished."""
+
+from __future__ import annotations
+
+from ...engine.session.session import Session
+from ...values.codes import Coded
+
+_OF_MEMBERS = ("member-change-unfinished", "learner")
+_OF_VERSIONS = ("mixed-versions", "downgrade-unfinished", "upgrade-unfinished")
+_OF_REBUILDS = ("restore-unfinished", "restore-leftovers")
+OWN_CODES = {
+    **dict.fromkeys(("add-node", "remove-node", "replace-node", "promote"), _OF_MEMBERS),
+    **dict.fromkeys(("upgrade", "downgrade"), _OF_VERSIONS),
+    **dict.fromkeys(("restore", "recover", "start", "readdress"), _OF_REBUILDS),
+    "rotate-certs": ("ca-replacement-unfinished", "password-change-unfinished"),
+    "certs.revoke": ("revocation-unfinished",),
+    "deploy": ("revocation-unfinished", "password-change-unfinished"),
+    "adopt": ("adoption-unfinished",),
+}
+"""By task, the codes of the states that are observed while it is half-way."""
+OF_ANY_TASK = ("patroni-paused",)
+
+
+def is_being_done(session: Session, advice: Coded) -> bool:
+    """Whether the advice is about a state that the running task passes through."""
+    holder = session.records.running
+    return holder is not None and advice.code in (*OWN_CODES.get(holder.task, ()), *OF_ANY_TASK)
+
+
+def describe_running(session: Session) -> list[Coded]:
+    holder = session.records.running
+    if holder is None:
+        return []
+    text = f"{holder.task[:40]}, begun by {holder.who[:100]}, is still running"
+    return [Coded("change-running", text).with_fix("wait until it has ended", ": ")]

@@ -1,0 +1,78 @@
+"""The command that finishes a change if its run does not end. The hosts keep it, so it must not hold a secret."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+FLAGS = {
+    "deploy": (),
+    "stop": (),
+    "restart": ("node=",),
+    "reboot": ("node=", "if-needed", "run"),
+    "destroy": ("delete-data",),
+    "rotate-certs": ("only=", "node=", "within=", "force", "ca", "ca-only="),
+    "upgrade": ("to=",),
+    "downgrade": ("to=",),
+    "add-node": ("name=",),
+    "remove-node": ("name=",),
+    "replace-node": ("name=", "with="),
+    "readdress": ("name=", "address="),
+    "defrag": ("node=", "free=", "size=", "budget="),
+    "backup.schedule": ("every=", "keep=", "days=", "max-size=", "remove"),
+    "restore": ("from=", "revision=", "prefix=", "key=", "namespace=", "overwrite", "foreign"),
+}
+"""The tasks and flags that a record may name; `=` marks a flag with a value. A host cannot make us advise others."""
+UNRECORDED = "run"
+"""The flag whose value is a shell command. The record only says that it was given."""
+_VALUE = re.compile(r"[^-`\x00-\x1f\x7f-\x9f][^`\x00-\x1f\x7f-\x9f]{0,499}")
+
+
+@dataclass(frozen=True)
+class Ending:
+    """A task with its flags. A flag without a value has an empty one."""
+
+    task: str
+    flags: tuple[tuple[str, str], ...] = ()
+
+    @classmethod
+    def of(cls, task: str, **flags: bool | int | str | Sequence[str] | None) -> Ending:
+        """Take the flags as a task gets them, and leave out those that were not given."""
+        pairs = []
+        for name, given in flags.items():
+            flag = name.rstrip("_").replace("_", "-")
+            values = given if isinstance(given, list | tuple) else [given]
+            pairs += [(flag, "" if value is True else str(value)) for value in values if value]
+        return cls(task, tuple(pairs))
+
+    @property
+    def is_valid(self) -> bool:
+        """Whether it is safe to print as advice."""
+        known = FLAGS.get(self.task)
+        return known is not None and all(
+            f"{flag}=" in known and _VALUE.fullmatch(value) if value else flag in known
+            for flag, value in self.flags
+        )
+
+    def has(self, flag: str) -> bool:
+        return bool(self.values(flag))
+
+    def values(self, flag: str) -> list[str]:
+        return [value for name, value in self.flags if name == flag]
+
+    def without(self, *flags: str) -> Ending:
+        return Ending(self.task, tuple(pair for pair in self.flags if pair[0] not in flags))
+
+    def on(self, nodes: Sequence[str]) -> Ending:
+        """Return the same command for only these nodes."""
+        return Ending(self.task, (*self.without("node").flags, *(("node", node) for node in nodes)))
+
+    def __str__(self) -> str:
+        words = [word for flag, value in self.without(UNRECORDED).flags for word in (f"--{flag}", value)]
+        return shlex.join([self.task, *filter(None, words)])
+
+
+BY_DEPLOY = Ending("deploy")
+"""For a task that saves its result in the certificate store first. To repeat it would make a second change."""
