@@ -7,7 +7,6 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from invoke.collection import Collection
 from invoke.context import Context
 from invoke.exceptions import Exit
 
@@ -16,7 +15,6 @@ from ..engine.session.task_policy import StoreUse, TaskPolicy, read_policy, refu
 from ..engine.session.user_interface import UserInterface
 from ..errors import UsageError, collect_into, refuse_mistakes
 from ..values.ending import BY_DEPLOY
-from .certificate_store import certs_backup, certs_init, certs_restore
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import (
     ChangeFlags,
@@ -227,13 +225,3 @@ def certs_revoke(
     run_and_report(
         policy, revoke, flags, lambda plan: describe_success(load(path)), journal_flags=journal_flags
     )
-
-
-namespace = Collection("certs")
-namespace.add_task(certs_init, name="init")
-namespace.add_task(certs_backup, name="backup")
-namespace.add_task(certs_restore, name="restore")
-namespace.add_task(certs_list, name="list", default=True)
-namespace.add_task(certs_issue, name="issue")
-namespace.add_task(certs_export, name="export")
-namespace.add_task(certs_revoke, name="revoke")

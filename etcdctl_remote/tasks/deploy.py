@@ -13,7 +13,6 @@ from ..desired.inventory.durations import parse_duration
 from ..engine.session.task_policy import DEPLOY, PLAN, StoreUse, TaskPolicy, rebuild_policy, upkeep_policy
 from ..errors import UsageError
 from ..values.ending import BY_DEPLOY, Ending
-from .check import check
 from .runner.deferred import Deferred
 from .runner.flags import choose_inventory, command, helps
 from .runner.printed_commands import remember_inventory
@@ -322,6 +321,3 @@ def _destroy_policy(*, outdated: bool) -> TaskPolicy:
     return dataclasses.replace(
         rebuild, keeps_schedule=False, unshared=True, during_adoption=False, ends_rebuild=False
     )
-
-
-TASKS = (init, check, plan, deploy, start, stop, restart, reboot, destroy)

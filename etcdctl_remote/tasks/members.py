@@ -205,6 +205,3 @@ def readdress(context: Context, flags: ChangeFlags, name: str = "", address: str
     policy = TaskPolicy("readdress", ends_rebuild=True, ending=ending)  # moving all together is a rebuild
     with hint_on_lost_host("readdress", choose_inventory(flags.inventory)):
         run_and_report(policy, move_members, flags, on_success, journal_flags=journal_flags)
-
-
-TASKS = (members, move_leader, add_node, promote, remove_node, replace_node, readdress)

@@ -317,6 +317,3 @@ def recover(
         on_success = "every member is healthy. Next: `health`, `backup`"
         journal_flags = {"node": node, "salvage": salvage, "partial": partial}
         run_and_report(policy, rebuild, flags, on_success, journal_flags=journal_flags)
-
-
-TASKS = (restore, recover)

@@ -104,6 +104,3 @@ def downgrade(context: Context, flags: ChangeFlags, to: str = "") -> None:
 
     policy = TaskPolicy("downgrade", clients=None, ending=Ending.of("downgrade", to=to))
     run_and_report(policy, downgrade_members, flags, "done. Next: `backup`", journal_flags={"to": to})
-
-
-TASKS = (versions, upgrade, downgrade)

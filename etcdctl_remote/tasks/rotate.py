@@ -215,6 +215,3 @@ def _conflicts(leaf_values: Mapping[str, object], ca_values: Mapping[str, object
             "--pause-before-leaves cannot be used with --pause-before-drop",
             "run the task with --pause-before-leaves first, then again with --pause-before-drop",
         )
-
-
-TASKS = (rotate_certs,)

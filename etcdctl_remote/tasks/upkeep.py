@@ -5,7 +5,6 @@ from __future__ import annotations
 import functools
 from dataclasses import replace
 
-from invoke.collection import Collection
 from invoke.context import Context
 from invoke.exceptions import Exit
 
@@ -121,9 +120,3 @@ def alarms_resolve(context: Context, flags: ChangeFlags) -> None:
 
     policy = replace(upkeep_policy("alarms.resolve"), repairs_data=True)  # members' data may differ after it
     run_and_report(policy, operation, flags, "the cluster accepts writes")
-
-
-TASKS = (defrag, compact)
-namespace = Collection("alarms")
-namespace.add_task(alarms_list, name="list", default=True)
-namespace.add_task(alarms_resolve, name="resolve")
