@@ -77,6 +77,10 @@ class HeldCommand(Protocol):
         """Stop the command, and wait at most `patience` seconds until it is gone. Its lock is then free."""
         ...
 
+    def close_with(self, line: str, patience: float) -> str:
+        """Send a last line, and close. Say why the command has not succeeded in that time; empty if it has."""
+        ...
+
 
 class Tunnel(Protocol):
     """A byte stream to an address as the host sees it (an SSH channel). Its `str` is the host's name."""

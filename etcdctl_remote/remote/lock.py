@@ -50,6 +50,8 @@ PATIENCE = 30.0
 """Seconds to wait for another run's command. An unpack takes a few; only a failing disk takes longer."""
 RELEASE = 2.0
 """Seconds given to all hosts to free their locks at the end. A frozen host does not respond."""
+RECORDING_RELEASE = 15.0
+"""Seconds given to a host that also writes a record, and waits for its disk."""
 QUICK_RELEASE = 0.3
 """Seconds given to free the locks after Ctrl-C: the connections are closed next, and that frees the locks too."""
 BEAT = 5.0
@@ -81,6 +83,12 @@ class Lock:
     def take_again(self, host: Host) -> None:
         """Take the lock on a host that has rebooted."""
         _take(self, lambda line: None, host)
+
+    def release_recording(self, fleet: Fleet, lines: Mapping[str, str]) -> dict[str, str]:
+        """Free these hosts' locks, each after it has written the record in its line. Say why some have not."""
+        leaving = {name: (self.held.pop(name), line) for name, line in lines.items()}
+        outcomes = fleet.spread(leaving, lambda pair: pair[0].close_with(pair[1], RECORDING_RELEASE))
+        return {name: str(failure) for name, failure in outcomes.items() if failure}
 
     def alive(self) -> bool:
         return not any(held.why_ended() for held in self.held.values())

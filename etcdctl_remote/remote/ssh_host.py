@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import io
 import secrets
+import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -381,6 +382,8 @@ class SshHeld:
     link: Link
     stderr: str = ""
     """What the command has written to standard error so far."""
+    sending: threading.Lock = field(default_factory=threading.Lock)
+    """Keeps a heartbeat out of a longer line."""
 
     def why_ended(self) -> str:
         if not self.link.alive:
@@ -393,8 +396,19 @@ class SshHeld:
         return "its session was closed" if self.channel.closed else ""
 
     def beat(self) -> None:
-        with suppress(Exception):  # `why_ended` reports why the command is gone
-            self.channel.sendall(b"\n")
+        self._send("")
+
+    def _send(self, line: str) -> None:
+        with self.sending, suppress(Exception):  # `why_ended` reports why the command is gone
+            self.channel.sendall(f"{line}\n".encode())
+
+    def close_with(self, line: str, patience: float) -> str:
+        self._send(line)
+        has_exited = self.link.alive and self.channel.status_event.wait(patience)
+        has_succeeded = has_exited and self.channel.recv_exit_status() == 0
+        failure = "" if has_succeeded else self.why_ended() or f"no answer after {patience:g} s"
+        self.close(0)
+        return failure
 
     def close(self, patience: float = 2.0) -> None:
         """End the command by closing its input; see `HeldCommand.close`."""

@@ -181,8 +181,8 @@ class SiteHost(NamedHost):
             record=self._text(record),
         )
 
-    def _write_record(self, text, certificates, path, size, uninstalled) -> str:
-        former = self._text(path).partition("\n")[0] if uninstalled else ""
+    def _write_record(self, text, certificates, path, state, size) -> str:
+        former = self._text(path).partition("\n")[0] if state == "uninstalled" else ""
         if in_use := self._target(certificates) or former:
             self.machine.paths[path] = PathState("file", text=f"{in_use}\n{text.decode()}\n")
         return ""

@@ -50,6 +50,8 @@ class Guards:
     """Raises when the lock on some host was lost."""
     lock_again: Callable[[str], None] = lambda name: None
     """Takes the lock on a host that this run has rebooted."""
+    release_recording: Callable[[Mapping[str, str]], Mapping[str, str]] | None = None
+    """Frees hosts' locks, and has them write a record in the same round trip: see `Lock`. Nothing may follow it."""
     before_stage: Callable[[Stage], None] = lambda stage: None
     """Called before each stage and its gate. It may wait, or stop the run."""
     refuse_edited_inventory: Callable[[], None] = lambda: None

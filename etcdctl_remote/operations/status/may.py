@@ -24,6 +24,7 @@ from ...plan.quorum_view import QuorumView, quorum_view
 from ...plan.step import Step, ignore_progress
 from ...remote.lock import beside
 from ...values.codes import Coded, with_code
+from ..clients.last_endpoint import last_endpoints
 
 
 @dataclass(frozen=True)
@@ -71,6 +72,7 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
     if action in (Act.STOP, Act.RESTART):
         obstacles = (conditions.would_start(node)(state) for node in nodes)  # None: that member would start
         refusals = (*refusals, *with_code("needs-repair", filter(None, obstacles)))
+        refusals = (*refusals, *with_code("last-endpoint", last_endpoints(session, set(nodes)).values()))
         refusals = refusals or tuple(_failed_trials(session, state, nodes))
     return GateAnswer(action, tuple(nodes), view.members, replace(verdict, refusals=refusals))
 

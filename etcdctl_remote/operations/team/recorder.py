@@ -37,6 +37,7 @@ from .store_check import token_of
 from .work_tracker import WorkTracker
 
 SECONDS = 15.0  # the timeout for writing the record on a host
+INSTALLED, UNINSTALLED = "installed", "uninstalled"  # for `scripts/lib/record.sh`
 MAX_STATE_NUMBER = 10**9
 """A higher state number counts as forged. One near the record's limit would make the next record invalid."""
 
@@ -115,10 +116,6 @@ class Recorder:
         may_complete_record = self._policy.installs and (last_record or self._shares)
         if self._started or may_complete_record:
             self._update()
-        if (self._started or self._record != before) and not self._is_destroy:
-            self._write(self._session.fleet.hosts)
-        elif self._work.has_changed:
-            self._write_work()
         if self._started or last_record:
             runs = inventory_check.matched_runs(self._summary, self._record.inventory)
             self._journal.record_included_runs(runs)
@@ -132,6 +129,10 @@ class Recorder:
         ):
             if part.incomplete:
                 self._session.ui.work_left.append(part)
+        if (self._started or self._record != before) and not self._is_destroy:
+            self._write_last({name: self._record_for(name) for name in self._session.fleet.hosts})
+        elif self._work.has_changed:
+            self._write_last(self._records_on_hosts())
 
     def _refuse_unshared_ca(self) -> None:
         """Refuse to install a new CA whose key is not shared. The hosts are asked once for each set of CAs."""
@@ -254,16 +255,36 @@ class Recorder:
         host = self._session.records.hosts.get(name)
         return replace(host.record if host and host.record else self._blank_record, by=self._author)
 
-    def _write(self, names: Collection[str]) -> None:
-        self._send({name: self._record_for(name) for name in names})
-
-    def _write_work(self) -> None:
-        """Update only the hosts' log of work: each host keeps the record that it has."""
+    def _records_on_hosts(self) -> dict[str, Record]:
         records = {name: host.record for name, host in self._session.records.hosts.items() if host.record}
-        records |= {name: record for name, (record, _) in self._written.items()}
-        self._send(records, uninstalled=self._is_destroy)
+        return records | {name: record for name, (record, _) in self._written.items()}
 
-    def _send(self, records: Mapping[str, Record], *, uninstalled: bool = False) -> None:
+    def _write(self, names: Collection[str]) -> None:
+        self._send(self._due({name: self._record_for(name) for name in names}), INSTALLED)
+
+    def _write_last(self, records: Mapping[str, Record]) -> None:
+        """Write the records with the release of the lock, which takes a round trip anyway."""
+        due = self._due(records)
+        state = UNINSTALLED if self._is_destroy else INSTALLED
+        release = self._session.guards.release_recording
+        if release is None:
+            self._send(due, state)
+            return
+        place = f"{self._session.cluster.paths.certificates} {Layout.LAST_CHANGE} {state}"
+        lines = {name: f"{place} {record.encode(self._work.log)}" for name, record in due.items()}
+        for name, why in release(lines).items():
+            self._session.ui.warn(f"{name}: the end of the change could not be recorded: {why}")
+
+    def _due(self, records: Mapping[str, Record]) -> dict[str, Record]:
+        """Leave out the hosts that have their record already, or have failed to take one."""
+        usable = self._session.fleet.hosts.keys() - self._failed_hosts
+        return {
+            name: record
+            for name, record in records.items()
+            if name in usable and self._written.get(name) != (record, self._work.log)
+        }
+
+    def _send(self, records: Mapping[str, Record], state: str) -> None:
         """Write these hosts' records. A failure only warns, so that a full disk does not block its own repair."""
         fleet = self._session.fleet
         link = self._session.cluster.paths.certificates
@@ -271,21 +292,14 @@ class Recorder:
 
         def write(host: Host) -> tuple[Record, WorkLog]:
             text = records[host.name].encode(log)
-            values = link, Layout.LAST_CHANGE, str(len(text)), "uninstalled" if uninstalled else ""
+            values = link, Layout.LAST_CHANGE, state, str(len(text))
             command = Command(
                 scripts.load("record/write"), values, about="record the change", timeout=SECONDS
             )
             host.run(command, text.encode())
             return records[host.name], log
 
-        due = [
-            name
-            for name, record in records.items()
-            if name in fleet.hosts
-            and name not in self._failed_hosts
-            and self._written.get(name) != (record, log)
-        ]
-        written, failed = fleet.ask({name: fleet.hosts[name] for name in due}, write, "record")
+        written, failed = fleet.ask({name: fleet.hosts[name] for name in records}, write, "record")
         self._written |= written
         self._failed_hosts |= failed.keys()
         for problem in failed.values():

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager, nullcontext
 from dataclasses import replace
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 
 from ...desired.inventory import reader
@@ -197,6 +197,7 @@ def _hold_lock(session: Session, policy: TaskPolicy) -> Iterator[Session]:
         guards = replace(
             session.guards,
             require_lock=lock.require,
+            release_recording=partial(lock.release_recording, fleet),
             lock_again=lambda name: lock.take_again(fleet.hosts[name]),
         )
         yield replace(session, fleet=lock.guard_fleet(fleet), unreachable=unreachable, guards=guards)

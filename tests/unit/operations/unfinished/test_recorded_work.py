@@ -84,7 +84,7 @@ def test_a_killed_change_of_the_port_is_named_and_its_last_endpoint_stays(termin
     assert "tolerates" not in terminal.must("status").out
 
     steps = len(terminal.world.done)
-    for command in (f"restart --node {last}", "restart"):
+    for command in (f"restart --node {last}", "restart", f"may --node {last}"):
         refused = terminal.run(command)
         assert refused.code == exit_codes.REFUSED, command
         assert "last member on port 2379" in " ".join((refused.out + refused.err).split())
