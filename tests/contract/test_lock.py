@@ -264,3 +264,19 @@ def test_lock_file_with_garbage_still_blocks_a_second_run(server: Sshd, connect:
         Path(lock_path(server)).write_text("garbage")
         with pytest.raises(Refused, match="another run"):
             try_to_lock(server, connect, who="bob")
+
+
+def test_the_release_writes_a_record_or_says_why_not(server: Sshd, connect: Connect, tmp_path: Path) -> None:
+    fleet = connect(server)
+    link = tmp_path / "current"
+    link.symlink_to("abc")
+    record = "x" * 50_000
+
+    def release_writing(file: Path) -> dict[str, str]:
+        with hold(fleet, who="ann@laptop", task="deploy", path=lock_path(server)) as lock:
+            return lock.release_recording(fleet, {"n1": f"{link} {file} installed {record}"})
+
+    file = tmp_path / "last-change"
+    assert release_writing(file) == {}
+    assert file.read_text() == f"abc\n{record}\n"
+    assert "File exists" in release_writing(file / "below-a-file")["n1"]
