@@ -22,7 +22,7 @@ from tests import exit_codes
 from tests.journals import read
 
 from . import clients, drive, short_deadlines
-from .killing import KILLED, PROGRAM_KILLED_AT, last_run
+from .killing import KILLED, PROGRAM_KILLED_AT, assert_kill_is_named, last_run
 from .matrix_faults import FAULTS, KILLED_TOOL, NO_FAULT, PARTITIONED, STEP_FAULTS, Fault
 from .matrix_tasks import TASKS, Task, await_healthy, base, ensure_version, inventory_lab
 
@@ -99,6 +99,8 @@ def run_cell(lab: Lab, task: Task, fault: Fault, folder: Path, point: int | None
         # Repair the fault, and finish the task.
         fault.heal(lab, lab.node(struck or task.down_node))
         await_healthy(lab, but=(task.subject, task.removed_node))
+        if done.code == KILLED:
+            assert_kill_is_named(lab, task.command_line(lab)[0])
         if done.code != 0:
             if not task.resumes:
                 _assert_no_extra_starts(lab, task, fault, starts, struck)

@@ -85,8 +85,10 @@ def _rest(
             is_half_done = _has_node_half_way(cluster, state, ending)
         case "rotate-certs" if ending.has("ca") or ending.has("ca-only"):
             is_half_done = not _has_current_store(session)  # that one says how far the replacement is
-        case "deploy" | "readdress" | "rotate-certs" if not ending.has("force"):
-            return ending if has_plan() else None
+        case "rotate-certs" if ending.has("force") and cluster.clients:
+            return ending  # the store has the nodes' new certificates, but the clients get theirs last
+        case "deploy" | "readdress" | "rotate-certs":
+            return ending.without("force") if has_plan() else None
         case _:
             return ending
     if is_half_done:

@@ -13,6 +13,7 @@ from tests.cluster import drive
 from tests.cluster.killing import (
     KillPoint,
     assert_converges,
+    assert_kill_is_named,
     check_each,
     kill_deploy_at,
     kill_points,
@@ -44,6 +45,7 @@ def test_rolling_change_killed_in_any_step_is_finished_by_a_rerun(lab3: Lab) -> 
         drive.edit(lab3, settings=f"{{heartbeat-interval: {interval}}}")
         before = drive.start_counts(lab3)
         kill_deploy_at(lab3, cut)
+        assert_kill_is_named(lab3, "deploy")
         assert_converges(lab3)
         restarts = {name: count - before[name] for name, count in drive.start_counts(lab3).items()}
         assert restarts == dict.fromkeys(before, 1)  # both runs together restart each member once

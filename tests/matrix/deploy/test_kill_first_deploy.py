@@ -14,7 +14,14 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
 from etcdctl_remote.plan.journal_entries import journal_path
 from tests.cluster import drive
-from tests.cluster.killing import KillPoint, assert_converges, check_each, kill_deploy_at, points
+from tests.cluster.killing import (
+    KillPoint,
+    assert_converges,
+    assert_kill_is_named,
+    check_each,
+    kill_deploy_at,
+    points,
+)
 from tests.lab import faults
 
 pytestmark = pytest.mark.cluster
@@ -47,6 +54,7 @@ def kill_and_finish_deploy(lab: Lab, cut: KillPoint, *, installed: bool) -> None
     kill_deploy_at(lab, cut)
     served = write_if_serving(lab)
     pids = drive.pids(lab)
+    assert_kill_is_named(lab, "deploy")
     assert_converges(lab)
     if served:
         assert drive.get(lab.nodes[2], "early") == "kept"

@@ -145,13 +145,18 @@ def test_a_run_that_holds_the_lock_is_not_called_unfinished(terminal, command, t
     assert "unfinished" not in answer.err
 
 
-def test_a_first_deploy_is_named_from_the_start_of_the_members(tmp_path, monkeypatch):
+def test_a_killed_first_deploy_is_named(tmp_path, monkeypatch):
     world = SiteWorld({name: Machine(name, f"https://10.0.0.{name[1]}:2380") for name in ("n1", "n2", "n3")})
     world.clients = {"db1": ClientHost(), "app1": ClientHost()}
     terminal = open_terminal(world, tmp_path / "work", monkeypatch)
     nodes = "".join(map(node_line, world.machines))
     (terminal.folder / "inventory.yaml").write_text(INVENTORY.format(version="3.6.14", auth="true") + nodes)
-    kill(terminal, "deploy", "after n3: start etcd")
+    start = terminal.save()
+    moments = terminal.kill_points("deploy")
+    for moment in moments:
+        terminal.return_to(moment)
+        assert_is_named(terminal, list(advice(terminal).values()), start, "deploy")
+    terminal.return_to(next(moment for moment in moments if "after n3: start etcd" in moment.title))
     assert commands_in([advice(terminal)["change-unfinished"]]) == ["deploy"]
 
 
@@ -176,6 +181,7 @@ def test_start_gives_up_an_outage(terminal, command, title):
         (NEW_PORT, "deploy"),
         ("", "certs.revoke --name billing"),
         ("", "rotate-certs --force"),
+        ("", "rotate-certs --passwords"),
         ("", "restart"),
         ("", "stop"),
         ("", "destroy"),
