@@ -79,6 +79,8 @@ class TaskPolicy:
 
     task: str
     mode: Mode = "change"
+    dry_run: bool = False
+    """Whether this is the dry run of a change. Its mode is `read`, but it gets the checks of a change."""
     needs_all_hosts: bool = True
     """If False, the task continues without hosts that are unreachable, are not this cluster's, lack their `interface`, or
     cannot be locked. A change always needs the lock on a majority."""
@@ -118,6 +120,10 @@ class TaskPolicy:
     ending: Ending | None = None
     """The command that finishes the task if its run does not end; the hosts record it. None for a task that has a note of
     its own (a restore, an adoption), makes one request, or repairs a fault for which `status` advises it anyway."""
+
+    @property
+    def checks_as_change(self) -> bool:
+        return self.mode == "change" or self.dry_run
 
     @property
     def installs(self) -> bool:

@@ -106,7 +106,7 @@ def _refuse_open_adoption(
     if policy.during_adoption and (has_other_installation or half_prepared):
         refuse_early_repair(cluster, hosts)
     may_run_during_adoption = policy.adopts or (policy.during_adoption and not has_other_installation)
-    if policy.mode == "change" and not may_run_during_adoption:
+    if policy.checks_as_change and not may_run_during_adoption:
         refuse_adoption(hosts)
 
 

@@ -16,7 +16,7 @@ from ...engine.session.consent import Consent
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
 from ...engine.session.user_interface import UserInterface
-from ...errors import Refused
+from ...errors import Refused, UsageError
 from ...plan.step import Plan
 from ..auth import node_users
 from ..backups.schedule_part import SchedulePart
@@ -109,7 +109,7 @@ def _run(
     try:
         with inventory_check.correct_advice(session, reverts):
             return change.run_in_order(operation)
-    except Refused as own_refusal:  # its advice takes the members that answer for the cluster
+    except (Refused, UsageError) as own_refusal:  # its advice takes the members that answer for the cluster
         if not change.asked and (doubt := history.doubt()) and doubt.expulsion:
             raise refusal(doubt) from own_refusal
         raise

@@ -14,15 +14,17 @@ from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
+from urllib.parse import urlsplit
 
 from ... import scripts
 from ...desired.inventory import reader
-from ...desired.inventory.summary import RECIPIENT, summary
+from ...desired.inventory.summary import ADDRESS, RECIPIENT, address_key, summary, written_address
 from ...desired.layout import Layout
 from ...engine.session import exposed_cas
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
 from ...errors import Failed, Problem, UsageError, mark_unchanged
+from ...observed.diagnosis.data_loss import peer_url_in_unit
 from ...observed.host.change_record import Author, Entry, Record, SharedCopy, StoreState, WorkLog
 from ...pki import history
 from ...pki.generation import Generation
@@ -159,10 +161,12 @@ class Recorder:
         return Plan("")
 
     def _follow_own_edits(self) -> None:
-        """Record what `upgrade` and `remove-node` edit in the inventory. Other edits during the run were not applied."""
+        """Record what `upgrade`, `remove-node` and `readdress` edit in the inventory. Other edits were not applied."""
         with suppress(UsageError):
             edited = summary(reader.load(self._session.cluster.source))
             keys = {key for key in self._summary.keys() - edited.keys() if key.startswith("nodes.")}
+            if keys or self._policy.task == "readdress":
+                keys |= {key for key in self._summary.keys() ^ edited.keys() if key.startswith(ADDRESS)}
             if edited["version"] != self._summary["version"]:  # the default settings depend on the version
                 keys |= {key for key in (*self._summary, *edited) if key.startswith(("version", "settings."))}
             self._summary |= {key: edited.get(key, "") for key in keys}
@@ -187,7 +191,7 @@ class Recorder:
         An entry that another folder has changed is overwritten only once a confirmed plan has started.
         """
         entries = dict(self._record.inventory)
-        for key in {*entries, *self._summary}:
+        for key in {*entries, *self._summary, *self._addresses_in_units()}:
             value = self._summary.get(key, "")
             applies = inventory_check.applies(self._policy, key)
             if key in self._unseen_keys and not (applies and self._started):
@@ -197,6 +201,17 @@ class Recorder:
             if key not in entries or entries[key].value != value:
                 entries[key] = Entry(value, self._author)
         return entries
+
+    def _addresses_in_units(self) -> set[str]:
+        """Return the keys of the addresses that the members have, so that a move is recorded without an earlier record."""
+        seen = self._session.observer.last_seen.hosts
+        nodes = (
+            node.name for node in self._session.cluster.nodes if written_address(node) and node.name in seen
+        )
+        addresses = {name: urlsplit(peer_url_in_unit(seen[name])).hostname for name in nodes}
+        return {
+            address_key(name, address) for name, address in addresses.items() if address and self._started
+        }
 
     def _follows_recipient(self, key: str) -> bool:
         """Whether any task records this key: a removed recipient, or one in the first record of a cluster.

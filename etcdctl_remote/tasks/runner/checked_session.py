@@ -55,7 +55,7 @@ def _prepare_attached(session: Session, policy: TaskPolicy) -> Iterator[Session]
 
     _keep_secrets_out_of_git(session, policy)
     session = replace(session, make_installation=_attached_installation)
-    session = find_attached(session, for_change=policy.mode == "change")
+    session = find_attached(session, for_change=policy.checks_as_change)
     locking = _hold_lock(session, policy) if policy.mode == "change" else nullcontext(session)
     with locking as ready:
         yield ready

@@ -164,7 +164,7 @@ def run_and_report(
         if quiet:
             ui = replace(ui, tell=lambda line: None, unfinished=None)
         if flags.dry_run:
-            policy = replace(policy, mode="read")
+            policy = replace(policy, mode="read", dry_run=True)
             ui = replace(ui, skipped_checks=[])
         arguments = {**flags.for_journal, **(journal_flags or {})}
         with open_session(

@@ -1,0 +1,72 @@
+"""A task refuses before its first step, and its dry run refuses in the same way, over a connection that cannot write."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute, write
+from tests import exit_codes
+from tests.cluster import declared_clients, drive
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+DATA = "/var/lib/etcd/member"
+TRIAL = "whether etcd starts with the new unit and settings"
+LISTEN = "systemd-run --unit squatter systemd-socket-activate --listen 2380 --accept cat 2>&1"
+
+
+def assert_refused_alike(lab, words, *line):
+    errors = []
+    for flags in (("--dry-run",), ("--confirm", lab.name)):
+        done = drive.run(lab, *line, *flags, "-o", "json")
+        assert done.code == exit_codes.REFUSED, done
+        errors.append(done.json()["error"])
+        assert words in str(done.json()), done
+    assert errors[0] == errors[1]
+
+
+def skipped_checks(lab, *line):
+    return drive.document(lab, *line, "--dry-run")["skipped_checks"]
+
+
+def test_dry_runs_refuse_what_the_real_runs_refuse(lab3):
+    n1, _, n3 = lab3.nodes
+    drive.list_only_nodes(lab3, "n1", "n2")
+    assert "no etcd listens yet" in str(skipped_checks(lab3, "deploy"))
+    drive.must(lab3, "deploy", "--confirm", lab3.name)
+    drive.must(lab3, "certs.issue", "--name", "app", "--out", str(lab3.state / "app"))
+    revoke = ("certs.revoke", "--name", "app")
+    replace_ca = ("rotate-certs", "--ca", "--pause-before-leaves")
+
+    drive.list_only_nodes(lab3, "n1", "n2", "n3")
+    with drive.assert_untouched(lab3, but=DATA):
+        assert TRIAL in skipped_checks(lab3, "add-node")
+    execute(n3, LISTEN)
+    assert_refused_alike(lab3, "2380", "add-node")
+    execute(n3, "systemctl stop squatter")
+
+    drive.list_only_nodes(lab3, "n1", "n2")
+    with drive.assert_untouched(lab3, but=DATA):
+        assert TRIAL in skipped_checks(lab3, *revoke)
+        assert skipped_checks(lab3, *replace_ca) == []
+        drive.edit(lab3, service="{Nice: -1}")
+        assert skipped_checks(lab3, "deploy") == ["whether systemd accepts the new unit", TRIAL]
+
+    drive.edit(lab3, service="{}", ports="{metrics: 22}")  # sshd has that port
+    assert_refused_alike(lab3, "22", "deploy")
+    assert_refused_alike(lab3, "22", *revoke)
+    assert drive.run(lab3, "plan").code == exit_codes.CHANGES
+
+    drive.edit(lab3, ports="{}")
+    write(n1, "/etc/sudoers.d/record", b"Defaults log_input, iolog_dir=/srv/sudo-io\n", mode=0o440)
+    assert_refused_alike(lab3, "private keys cannot be sent safely", *replace_ca)
+    execute(n1, "rm /etc/sudoers.d/record")
+
+    # With auth on, the nodes lack their users. Only a task that is not refused creates them.
+    declared_clients.enable_by_hand(lab3, n1)
+    drive.edit(lab3, ports="{metrics: 22}")
+    assert drive.run(lab3, "deploy", "--confirm", lab3.name).code == exit_codes.REFUSED
+    assert "etcdctl-n2" not in declared_clients.users(n1)
+    drive.edit(lab3, ports="{}")
+    drive.must(lab3, "deploy", "--confirm", lab3.name)
+    assert "etcdctl-n2" in declared_clients.users(n1)
