@@ -74,6 +74,9 @@ def _find(cluster: ClusterSpec, host: Host) -> FoundEtcd:
     scan = search(host, untrusted.matching(untrusted.SERVICE, place.run_by))
     candidates = _read_candidates(host, scan, place)
     etcd = choose(cluster, host.name, candidates)
+    hidden_unit = _unit_at_work_with_hidden_settings(scan, place, candidates)
+    if hidden_unit and etcd and not etcd.pid:  # nothing shows that the member has moved there
+        etcd = None
     if etcd and not etcd.pid and cluster.cluster_id is None:  # no ID would show that it is a leftover
         running = [process for process in _read_processes(host, scan) if process.data != etcd.data]
         etcd = choose(cluster, host.name, [etcd, *running])
@@ -100,7 +103,18 @@ def _find(cluster: ClusterSpec, host: Host) -> FoundEtcd:
         etcd = replace(etcd, former_data=place.data_dir)
     fellows = tuple(other.flags["name"] for other in fellow_members(etcd, candidates))
     rivals = tuple(rival_units(etcd, candidates))
+    if hidden_unit and etcd.pid and not etcd.is_run_by(hidden_unit):
+        rivals += (hidden_unit,)
     return replace(etcd, host_network=scan.network, fellow_members=fellows, rival_units=rivals)
+
+
+def _unit_at_work_with_hidden_settings(
+    scan: HostScan, place: MemberPlace, candidates: list[FoundEtcd]
+) -> str:
+    """Name the inventory's unit if systemd still wants it to run, but it shows no etcd, as with a script."""
+    is_wanted = any(service.name == place.run_by and service.is_wanted for service in scan.services)
+    is_candidate = any(etcd.is_run_by(place.run_by) for etcd in candidates)
+    return place.run_by if place.run_by and is_wanted and not is_candidate else ""
 
 
 def _read_candidates(host: Host, scan: HostScan, place: MemberPlace) -> list[FoundEtcd]:

@@ -62,3 +62,13 @@ def test_a_unit_that_fails_on_the_data_of_the_running_etcd_is_named(shown, data,
         f"etcd.service fails beside process {ETCD_PID}, which store.service has started on the same data"
     )
     assert [obstacle.symptom for obstacle in overrides(etcd)] == [symptom] * is_rival
+
+
+@pytest.mark.parametrize(
+    ("pid", "runner", "rivals"), [(0, "etcd.service", ()), (ETCD_PID, "store.service", ("etcd.service",))]
+)
+def test_the_inventorys_unit_counts_although_a_script_hides_its_settings(pid, runner, rivals):
+    other = process(*COMMAND) + unit(" ".join(COMMAND), pid=pid)
+    output = other + unit("/opt/start.sh", name="etcd.service", shown="ActiveState=activating")
+    etcd = find(output, run_by="etcd.service", data_dir="/srv/etcd")
+    assert (etcd.runner.key, etcd.rival_units) == (runner, rivals)
