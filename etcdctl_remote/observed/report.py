@@ -110,7 +110,7 @@ def _unhealthy(cluster: ClusterSpec, state: ClusterState, members: Collection[St
     faulty = {
         diagnosis.row.node
         for diagnosis in diagnose(cluster, state)
-        if diagnosis.fault in (Fault.DATA_GONE, Fault.DOWN)
+        if diagnosis.fault in (Fault.DATA_GONE, Fault.WRONG_LIST, Fault.DOWN)
     }
     serving = {host.member_id for host in state.hosts.values() if host.health.ok}
 

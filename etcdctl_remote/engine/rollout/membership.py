@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
-from ...errors import Failed, Refused
+from ...errors import Failed, Refused, mark_unchanged
 from ...observed.diagnosis import data_loss
+from ...observed.diagnosis.member_lists import advise_new_list, describe_wrong_lists
 from ...observed.health import MemberView
 from ...observed.member.matching import member_at_url, member_of
 from ...observed.member.member_state import Member
@@ -70,6 +71,18 @@ def refuse_no_quorum(cluster: ClusterSpec, state: ClusterState) -> None:
             f"`status` shows what is wrong. Get the quorum back first: {data_loss.advise_start_or_replace(cluster, state)}",
             why,
         )
+
+
+def refuse_wrong_lists(state: ClusterState) -> None:
+    """Refuse while a member has a wrong list: a change of the members or of their version could crash them all."""
+    if wrong := describe_wrong_lists(state):
+        raise mark_unchanged(Refused(wrong, advise_new_list(state)))
+
+
+def refuse_unchangeable_list(cluster: ClusterSpec, state: ClusterState) -> None:
+    """Refuse a change of the member list unless the members have a quorum, and the right list."""
+    refuse_no_quorum(cluster, state)
+    refuse_wrong_lists(state)
 
 
 # -- what a majority confirms ------------------------------------------------------------------

@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TypeVar
 
+from ...observed.diagnosis.member_lists import lists_differ
 from ...observed.diagnosis.other_clusters import describe_other_data
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ..session.session import Session
@@ -77,6 +78,8 @@ def _why_unstable(state: ClusterState, node_count: int) -> str:
     """
     if changing := [name for name, host in state.hosts.items() if _starts_or_stops(host, state)]:
         return f"etcd is starting or stopping on {', '.join(changing)}"
+    if lists_differ(state):
+        return "the members have different member lists"
     running_count = sum(host.unit.running and not host.missing_files for host in state.hosts.values())
     # A stalled member is a voter that runs, but serves no reads.
     awaited = [name for name in state.up_but_not_serving if not state.hosts[name].missing_files]

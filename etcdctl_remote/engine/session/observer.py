@@ -22,12 +22,13 @@ from ...observed.connectivity.wire import (
 )
 from ...observed.diagnosis.copied_data import without_copies
 from ...observed.diagnosis.examine import examine
+from ...observed.diagnosis.member_lists import lists_member_without_node, without_zombies
 from ...observed.diagnosis.next_start import NextStart
 from ...observed.diagnosis.other_clusters import inventory_cluster_id
 from ...observed.diagnosis.split import is_split_under_one_id, without_answers
 from ...observed.host.addresses import AddressFault
 from ...observed.host.owners_files import Reader
-from ...observed.member.answers import SECONDS, TIMEOUT
+from ...observed.member.answers import SECONDS, TIMEOUT, MemberConnections
 from ...observed.member.links import LinkProbe, PeerContext, stored_contexts
 from ...observed.member.matching import case_matched
 from ...observed.member.member_state import NO_LEADER
@@ -258,15 +259,26 @@ class Observer:
         return self.certs.tls_context(node, speaks)
 
     def _with_markers(self, state: ClusterState) -> ClusterState:
-        """Correct what only a comparison of the hosts shows: copied data, several clusters, and lost markers."""
+        """Correct what only a comparison of the hosts shows: copied data, several clusters, zombies, lost markers."""
         state = without_copies(self.cluster, state)
         if len(state.cluster_ids) > 1:
             state = replace(state, inventory_cluster_id=inventory_cluster_id(state, len(self.cluster.nodes)))
         if is_split_under_one_id(state):
             return without_answers(state)
+        state = self._without_zombies(state, self.contact.connections)
         if not any(host.ids_in_log for host in state.hosts.values()):
             return state
         return with_lost_markers(self.cluster, state, self.certs.load())
+
+    def _without_zombies(self, state: ClusterState, connections: MemberConnections | None) -> ClusterState:
+        """If a listed member has no node, ask the leader whether raft knows it."""
+        if not lists_member_without_node(self.cluster, state):
+            return state
+        if not (connections and (leader := state.leader)):
+            return without_zombies(state, in_raft=())
+        running = self.running(leader)
+        place = self.fleet.hosts[leader], running.node(leader).bind_address, running.ports.client
+        return without_zombies(state, connections.ids_in_raft(*place))
 
     def _test_links(self, context_of: PeerContext, state: ClusterState) -> ClusterState:
         """Test the links that metrics report as down, and those whose port may have been closed since."""

@@ -20,6 +20,7 @@ from . import data_loss
 from .copied_data import describe_copied_data
 from .log_patterns import Topic
 from .member_cause import describe_problem, describe_unhealthy, find_cause
+from .member_lists import advise_new_list, describe_wrong_lists, nodes_with_wrong_list
 from .new_address import describe_lost_address
 from .other_clusters import describe_cloned_host, describe_other_data
 from .remedies import Remedy, runner_on, wording_of, wording_on
@@ -33,6 +34,8 @@ class Fault(enum.Enum):
     COPY = enum.auto()
     """Its host is a clone of another member's, runs a copy of its data, or is a cluster of its own."""
     DATA_GONE = enum.auto()
+    WRONG_LIST = enum.auto()
+    """It lists former members, or other members than the rest does."""
     MEMBERSHIP = enum.auto()
     """The member list and the inventory disagree about it, or it never started."""
     IDENTITY = enum.auto()
@@ -63,6 +66,7 @@ def diagnose(cluster: ClusterSpec, state: ClusterState) -> tuple[Diagnosis, ...]
     checks = {
         Fault.COPY: _copies,
         Fault.DATA_GONE: _data_gone,
+        Fault.WRONG_LIST: _wrong_lists,
         Fault.MEMBERSHIP: _membership,
         Fault.IDENTITY: _identity,
         Fault.DOWN: _down,
@@ -108,11 +112,20 @@ def _data_gone(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[Sta
             yield row, lost.with_fix(f"{data_loss.NEVER_START} {fix}", joint=". ")
 
 
+def _wrong_lists(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRow]) -> _AdviceByRow:
+    if wrong := describe_wrong_lists(state):
+        advice = wrong.with_fix(advise_new_list(state))
+        nodes = nodes_with_wrong_list(state)
+        yield from ((row, advice) for row in all_rows if row.node in nodes)
+
+
 def _membership(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRow]) -> _AdviceByRow:
     """Report where the member list and the inventory disagree.
 
     A new node that can replace a lost member comes first, because one replacement fixes both.
     """
+    if nodes_with_wrong_list(state):  # every member change is refused until they are repaired
+        return
     say = wording_of(cluster, state).say
     replacement_advice = {
         name: str(vacancy)

@@ -195,6 +195,11 @@ KNOWN_CAUSES: tuple[Cause, ...] = (
         "run `replace-node --name {node}` to move its data aside and add it again, or remove {node} from the inventory",
     ),
     _cause(
+        r"failed to delete member from store",
+        "its log has the removal of a zombie member, which etcd cannot apply (etcd-io/etcd#20967)",
+        "run `recover --salvage`, which keeps the keys, and writes a new member list",
+    ),
+    _cause(
         r"found data inconsistency with peers",
         "its data differs from that of another member, and etcd does not know which of them is right",
         "keep its data, which may be the good copy. Run `compare` to see which member differs",

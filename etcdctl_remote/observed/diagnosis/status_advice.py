@@ -60,6 +60,7 @@ def advise(
     advice = list(with_code("certificate-expired", _advise_renewal(overdue)))
     advice += _advice_for(faults, Fault.COPY)
     advice += _advice_for(faults, Fault.DATA_GONE)
+    advice += _advice_for(faults, Fault.WRONG_LIST)
     advice += with_code("several-clusters", _advise_several_clusters(state))
     if not (members_answer or caller_explains_outage or data_loss.quorum_may_be_unasked(cluster, state)):
         advice += _advise_lost_quorum(cluster, state, store_record)

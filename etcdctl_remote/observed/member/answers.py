@@ -11,7 +11,7 @@ from __future__ import annotations
 import ssl
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -37,7 +37,7 @@ from ...remote.host import Host, dial_or_relay
 from ...values import untrusted
 from ...values.secret import Login
 from ..certificates.tls import HTTP1, HTTP2
-from . import etcdctl
+from . import etcdctl, raft_status
 from .member_state import Endpoint, Member
 
 if TYPE_CHECKING:
@@ -67,7 +67,7 @@ class Answers:
 
     def of(self, host: HostState) -> HostState:
         """Add the answers to the observation of the member's host."""
-        return replace(host, **vars(self), endpoint_error="", members_error="")
+        return replace(host, **vars(self), zombies=(), endpoint_error="", members_error="")
 
 
 class MemberConnections:
@@ -178,6 +178,12 @@ class MemberConnections:
         return self._for_metrics.use(
             (host.name, address, port), connect, lambda gateway: gateway.get("/metrics")
         )
+
+    def ids_in_raft(self, host: Host, address: str, port: int) -> frozenset[int]:
+        """Ask a leader which members its raft knows; empty if that fails."""
+        with suppress(*ERRORS), closing(self._gateway(host, address, port, TIMEOUT)) as gateway:
+            return raft_status.replicated_ids(gateway.get(raft_status.PATH))
+        return frozenset()
 
     def lacks_leader(self, host: Host, address: str, port: int) -> bool:
         """Whether a member's metrics say that it has no leader. Only with a login: then its status needs a quorum."""

@@ -44,7 +44,7 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     desired, state = new_hosts.observe_for_join(session, named)
     names = named or missing_nodes(desired, state)
 
-    membership.refuse_no_quorum(desired.cluster, state)
+    membership.refuse_unchangeable_list(desired.cluster, state)
     refuse_misplaced(desired.cluster, state)
     _refuse_while_voter_lost(desired, state, names)
     new_hosts.refuse_unfit_nodes(desired, state, names)

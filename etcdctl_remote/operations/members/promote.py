@@ -39,7 +39,7 @@ def promote(session: Session, consent: Consent, name: str = "") -> Plan:
 
 def plan(cluster: ClusterSpec, state: ClusterState, name: str) -> Plan:
     """Plan to promote the learner `name`, or all learners, and then to update `initial-cluster` in the members' units."""
-    membership.refuse_no_quorum(cluster, state)
+    membership.refuse_unchangeable_list(cluster, state)
     nodes = [cluster.node(name)] if name else list(cluster.nodes)
     title = f"promote in {cluster.name}"
     notes: list[str] = []

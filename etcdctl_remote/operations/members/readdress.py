@@ -58,7 +58,7 @@ def follow_inventory(session: Session, consent: Consent, folder: Path, name: str
         return deploy(
             session, consent, revokes=False
         )  # peer URLs are DNS names, so only the units must change
-    membership.refuse_no_quorum(cluster, state)
+    membership.refuse_unchangeable_list(cluster, state)
     refuse_unreachable(state)
     refuse_wiped(desired, state)
     misplaced = misplaced_members(session.cluster, state)

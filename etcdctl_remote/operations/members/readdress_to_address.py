@@ -33,7 +33,7 @@ def readdress_to_address(session: Session, consent: Consent, name: str, address:
 
     node = cluster.node(name)
     after_move = with_address(cluster, name, address)
-    membership.refuse_no_quorum(cluster, state)
+    membership.refuse_unchangeable_list(cluster, state)
     refuse_unreachable(state)
     refuse_non_voter(after_move, state, name)
     _refuse_absent(session, name, address, node.bind_address)

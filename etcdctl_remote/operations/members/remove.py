@@ -52,6 +52,7 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     cluster = session.cluster
     generation = require_certificates(session)
     state = observe_members(session, generation)
+    membership.refuse_wrong_lists(state)
     is_noted = any(note.leaving == name for note in pending_change.read(state))
     if is_unknown(cluster, state, name) and (is_noted or was_node(session.certs.store().root, name)):
         return _report_removed(cluster, generation, name)

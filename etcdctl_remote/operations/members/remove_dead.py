@@ -34,6 +34,7 @@ def remove_dead(session: Session, consent: Consent, name: str) -> Plan:
     """Remove a member by its name or id, and then its node from the inventory."""
     cluster = session.cluster
     state = observe_members(session)
+    membership.refuse_wrong_lists(state)
     target = find(cluster, state, name)
     editing.refuse_uneditable(editing.drop_node, cluster.source, name)
     if sign_of_life := _dead_gate(target.name)(state):  # a gate returns its objection, or None

@@ -51,7 +51,7 @@ from .replaced_member import Replacement, is_started_voter
 def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan:
     """Replace the member `old` by a new one on the node `new`, which may be the old member's own node."""
     hosts, state = observe_hosts(session, old, new)
-    membership.refuse_no_quorum(hosts.cluster, state)
+    membership.refuse_unchangeable_list(hosts.cluster, state)
     target = replaced_member.find_old(session, state, old, new)
     leaver = Leaver(hosts.cluster, hosts.generation, target, datetime.now(UTC))
     change = replaced_member.identify(hosts.is_joining, state, leaver, hosts.cluster.node(new))

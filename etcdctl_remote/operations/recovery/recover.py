@@ -3,6 +3,7 @@
 Dangers, and what is done about them:
 
 - The quorum may not be lost, or only for a while. Then the task is refused, and the message names the right task.
+  Only members with a wrong member list are rebuilt although they have a quorum: nothing else repairs that list.
 - The chosen member may be behind. All copies of the data are ranked and shown (`observed/data/copies.py`). If a backup is
   newer than every member, the task is refused. With `--node`, a newer copy is a danger, and pruning keeps such a backup.
 - The best member may be damaged. Then it is salvaged: see `from_damaged.py`.
@@ -33,6 +34,7 @@ from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Problem
 from ...observed.data.copies import CopyKind, CopyRanking, DataCopy, members_by_log
 from ...observed.diagnosis.best_copy import cluster_size, start_is_enough
+from ...observed.diagnosis.member_lists import nodes_with_wrong_list
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState
 from ...plan.step import Plan
@@ -79,7 +81,9 @@ def recover(
 
     survey = _survey_copies(session, state, folder, node)
     salvage = salvage or (interrupted is not None and interrupted.source == SALVAGED)
-    if not (salvage or node) and start_is_enough(cluster, state, survey.ranking):
+    if not (salvage or node or nodes_with_wrong_list(state)) and start_is_enough(
+        cluster, state, survey.ranking
+    ):
         refuse_startable(cluster, state, _source_to_advise(survey))
     if consent.dry_run and state.unreachable:
         return _plan_without_hosts(session, survey)
@@ -112,12 +116,13 @@ def recover(
 
 
 def _survey_copies(session: Session, state: ClusterState, folder: Path, node: str) -> CopySurvey:
-    """Find all copies of the data. A cluster with a quorum is refused, unless `node` has data which that quorum has lost."""
+    """Find all copies of the data. A quorum is refused, unless it has lost data that `node` has, or has a wrong list."""
     newer = detect_newer_members(session, state)
     if node not in newer:
         if state.has_quorum and undecided_nodes(newer):
             raise DataChoice(session, state, newer).refusal()
-        refuse_quorum(session.cluster, state, node)
+        if not nodes_with_wrong_list(state):
+            refuse_quorum(session.cluster, state, node)
     return CopySurvey(session, state, read_logs(session, state), folder, newer)
 
 

@@ -15,6 +15,7 @@ from ...engine.rollout.checks.release import version_of
 from ...engine.rollout.checks.safety import refuse_unsafe
 from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.install import release_steps
+from ...engine.rollout.membership import refuse_wrong_lists
 from ...engine.rollout.switch_certificates import refuse_lost_revocations
 from ...engine.rollout.trials.new_settings import trial_starts
 from ...engine.session.session import Session
@@ -27,7 +28,6 @@ from ...plan.quorum_gate import Risk
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.release import CheckV2Store
 from ...releases.distribution import Source
-from ..compare.member_lists import refuse_list_mismatch
 from ..compare.refusals import refuse_different
 from .first_backup import FirstBackup
 
@@ -154,7 +154,7 @@ def refuse_unsafe_change(desired: DesiredState, state: ClusterState) -> None:
     refuse_unsafe(desired, state, any_release=True)
     if state.denied:
         raise auth_refusal(desired, state)
-    refuse_list_mismatch(desired.cluster, state)
+    refuse_wrong_lists(state)
 
 
 def _refuse_alarmed(state: ClusterState) -> None:

@@ -37,7 +37,8 @@ def health(session: Session) -> HealthReport:
     statuses = {name: status for name, (_, status) in replies.items() if status}  # a reply: (read, status)
     writes_proven = has_programs(session.cluster) and all(_proves_writes(*pair) for pair in replies.values())
     split = _describe_clusters(statuses)
-    if writes_proven and not _has_newer_record(session, statuses):
+    has_one_leader = len({status.leader for status in statuses.values()}) < 2  # otherwise it may be split
+    if writes_proven and has_one_leader and not _has_newer_record(session, statuses):
         faults = _differing_members(session, replies, statuses)
     else:
         from .health_faults import find_faults  # noqa: PLC0415 (needed only if the answers prove too little)

@@ -39,9 +39,7 @@ def find_faults(session: Session, answers: dict[str, HealthAnswer]) -> HealthFau
     trying_urls = None if has_programs(session.cluster) else start_in_background(try_client_urls, session)
     state = session.observe()
     comparing = start_in_background(observed_gap, session.fleet, state)
-    split = ""
     if trying_urls:
-        split = describe_split(state)
         old_addresses = address_faults(session, state, session.observer.certificates())
         answers = _with_former_addresses(session, old_addresses, answers)
         if doubts_client_urls(state, trying_urls.result()):
@@ -59,7 +57,7 @@ def find_faults(session: Session, answers: dict[str, HealthAnswer]) -> HealthFau
     for name, host in state.hosts.items():
         if serves_alone(host):
             faults[name] = Coded("serves-alone", f"{host.endpoint_error}: see `status`")
-    return HealthFaults(answers, split, faults)
+    return HealthFaults(answers, describe_split(state), faults)
 
 
 def _with_former_addresses(

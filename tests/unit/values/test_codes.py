@@ -59,7 +59,7 @@ keys-still-work, limits-need-auth, revocation-unfinished,
 schedule-failed, schedule-incomplete, security-holes, serves-alone, several-clusters, spare-in-use, start-unguarded,
 store-missing, store-not-shared, store-outdated, tls-differs, told-to-stop, too-few-voters, too-slow, unhealthy,
 unit-disabled, unknown-data, unknown-version, unreachable, upgrade-unfinished, v2-clients, v2-keys,
-version-change-unfinished, wrong-certificate, wrong-data, wrong-name
+version-change-unfinished, wrong-certificate, wrong-data, wrong-member-list, wrong-name
 """
 PURPOSES = """
 destroys, foreign-backup, healthy-voter, inventory-outdated, loses-writes, not-running, rebuilds, replaces-installation,

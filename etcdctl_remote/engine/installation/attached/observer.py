@@ -90,7 +90,8 @@ class AttachedObserver(Observer):
         hints = {name: _advise(problem, ClusterState(hosts)) for name, problem in problems.items()}
         not_ours = frozenset(name for name, problem in problems.items() if isinstance(problem, NotOurs))
         state = case_matched(self.cluster, ClusterState(hosts, unreachable, began, hints, not_ours))
-        return self._test_links(self._peer_context, without_split(state))
+        state = self._without_zombies(without_split(state), self.connections)
+        return self._test_links(self._peer_context, state)
 
     def _peer_context(self, node: str) -> SSLContext | None:
         return self.connections.peer_context(self.fleet.hosts[node])

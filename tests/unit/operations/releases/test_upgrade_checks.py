@@ -14,9 +14,9 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.desired.inventory.model import Version
+from etcdctl_remote.engine.rollout.membership import refuse_wrong_lists
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.state import HostState
-from etcdctl_remote.operations.compare.member_lists import refuse_list_mismatch
 from etcdctl_remote.operations.releases import upgrade as upgrade_module
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, DeploymentFactory
@@ -100,11 +100,13 @@ def test_upgrade_is_refused_if_members_have_different_member_lists(deploy_releas
         state, hosts={**state.hosts, "n1": replace(state.hosts["n1"], members=with_learner)}
     )
     assert disagreeing.members == listed, "the majority's list counts, although n1 is asked first"
-    refuse_list_mismatch(deployment.cluster, state)
+    refuse_wrong_lists(state)
     with pytest.raises(Refused, match="have different member lists") as caught:
-        refuse_list_mismatch(deployment.cluster, disagreeing)
-    assert "`replace-node --name n1` to copy the data from the other members" in caught.value.hint
-    assert {name for name, why in caught.value.hosts.items() if "(learner)" in why} == {"n1"}
+        refuse_wrong_lists(disagreeing)
+    assert f"`recover --node {state.leader}`" in caught.value.hint
+    on_n1, on_others = caught.value.message.split("; on n2 and n3: ")
+    assert f"{listed[0].id:x} as a learner" in on_n1
+    assert "learner" not in on_others
 
 
 def with_endpoint_fields(host: HostState, **fields: Any) -> HostState:
