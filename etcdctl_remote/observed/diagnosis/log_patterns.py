@@ -70,9 +70,11 @@ _DAMAGE = {  # each kind of damage, with the pattern of its log lines
         r"|'?put'? with (?:an )?unexpected smaller revision|range failed to find revision pair"
     ),
 }
-_NOT_DAMAGE = (  # a line with one of these has another cause, even if it matches `_DAMAGE`
+NOT_DAMAGE = (
     "permission denied|read-only file system|already locked|too many open files|cannot allocate memory"
+    "|no space left on device"
 )
+"""A line with one of these has a cause outside the data, even if it matches `DAMAGED`."""
 DAMAGED = f"(?:{'|'.join(_DAMAGE.values())})"
 """What etcd logs about data that it cannot read."""
 
@@ -242,7 +244,7 @@ KNOWN_CAUSES: tuple[Cause, ...] = (
     ),
     *(
         _cause(
-            rf"^(?!.*(?:{_NOT_DAMAGE})).*(?:{pattern})",
+            rf"^(?!.*(?:{NOT_DAMAGE})).*(?:{pattern})",
             f"its data directory is damaged: {symptom}",
             "do not repair or delete it by hand; run {new_data}",
             Topic.DATA,

@@ -48,11 +48,12 @@ def _zombie_ids(state: ClusterState, host: HostState, in_raft: Collection[int]) 
     listed = host.members or ()
     if host.member_id not in in_raft:
         return _at_urls_of_others(listed, state)
-    # A follower may list a new member before the leader has applied its addition.
+    unknown = [member for member in listed if member.id not in in_raft and not state.node_of(member)]
     leader = state.hosts.get(state.leader or "")
     by_leader = (leader.members if leader else None) or ()
-    settled = (member for member in listed if member.started or member in by_leader)
-    return {member.id for member in settled if member.id not in in_raft and not state.node_of(member)}
+    # A follower may list a new member before the leader has applied its addition.
+    may_be_new = all(not member.started and member not in by_leader for member in unknown)
+    return set() if may_be_new else {member.id for member in unknown}
 
 
 def _at_urls_of_others(listed: Sequence[Member], state: ClusterState) -> set[int]:

@@ -10,10 +10,11 @@ from ...backups.spool import refuse_full
 from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed
 from ...observed.diagnosis import data_loss
+from ...observed.diagnosis.member_lists import nodes_with_wrong_list
 from ...observed.state import ClusterState, Data, HostState
 from ...plan import conditions
 from ...plan.step import Detail, Plan, Stage
-from ...plan.steps.recover import Unreadable
+from ...plan.steps.recover import CrashesEtcd, Unreadable
 from ...values.dangers import Danger, Purpose
 from ...values.quantities import pluralize
 from ..backups.surviving_logs import Survivor, furthest, read_logs, require_log, same_cluster
@@ -139,7 +140,7 @@ def hint_next_best(logs: Mapping[str, Survivor], best: Survivor) -> Iterator[Non
             "run `recover --salvage` to get back what is sound; or restore a backup with "
             "`restore --from latest`"
         )
-        if other_logs:
+        if other_logs and not isinstance(problem, CrashesEtcd):
             next_best = furthest(other_logs)
             problem.hint = (
                 f"run `recover --node {next_best.node}` to use the data of {next_best.node}, up to "
@@ -164,6 +165,11 @@ def _describe_data(host: HostState, log: Survivor | None) -> str:
 def loss_note(state: ClusterState, size: int, choice: Choice) -> str:
     """Say, for the confirmation, which writes will be lost or may be. `size` is the old cluster's number of members."""
     best = choice.best
+    if best.node == state.leader and nodes_with_wrong_list(state) and not choice.given_up:
+        # Nothing is lost: once all have stopped, `_recheck_choice` fails if another log is longer.
+        return (
+            f"all members get the data that their leader {best.node} has when they stop, and new member IDs"
+        )
     after = f"after entry {best.tail.index} of {best.node} ({best.written:%Y-%m-%d %H:%M:%S} UTC)"
     logs = {name: log for name, log in same_cluster(choice.logs, best).items() if name not in choice.given_up}
     newest = furthest(logs)

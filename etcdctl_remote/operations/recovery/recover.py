@@ -91,7 +91,8 @@ def recover(
     other_members.refuse_running(installation, state)
     request = SalvageRequest("recover --salvage" if salvage else "recover", node, partial, consent.dry_run)
     best = choose_member(survey, request)
-    copies = _compare_copies(survey.ranking, best, named=bool(node or partial))
+    leads = best.name == state.leader and bool(nodes_with_wrong_list(state))
+    copies = _compare_copies(survey.ranking, best, named=bool(node or partial), leads=leads)
     if salvage or best.damaged:
         job, member = salvage_for_rebuild(installation, survey, best, request)
         revision = member.result.proof.content.revision  # exact only now, so compare again
@@ -140,13 +141,16 @@ def _source_to_advise(survey: CopySurvey) -> str:
 
 
 def _compare_copies(
-    ranking: CopyRanking, member: DataCopy, revision: int | None = None, *, named: bool
+    ranking: CopyRanking, member: DataCopy, revision: int | None = None, *, named: bool, leads: bool = False
 ) -> Plan:
-    """Return the part of the plan that lists all copies. A newer one is a refusal, or a danger if the member was `named`."""
+    """Return the part of the plan that lists all copies. A newer one is a refusal, or a danger if the member was `named`.
+
+    If the member `leads` a working cluster, another log only looks newer, because it was read a moment later.
+    """
     backup = newer_backup(ranking, member, revision)
     if not named:
         refuse_older(ranking, member, backup)
-    better = backup or (_newer_member(ranking, member) if named else None)
+    better = backup or (_newer_member(ranking, member) if named and not leads else None)
     return replace(passing_over(better, member) if better else Plan(""), copies=ranking)
 
 

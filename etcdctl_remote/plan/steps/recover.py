@@ -10,9 +10,10 @@ from pathlib import Path
 from ... import scripts
 from ...errors import Failed
 from ...etcd_files.wal import Tail
-from ...observed.diagnosis.log_patterns import DAMAGED
+from ...observed.diagnosis.log_patterns import DAMAGED, NOT_DAMAGE
 from ...pki.temporary_root import temporary_root
 from ...remote.host import Command, Host
+from ...values import untrusted
 from ..step import Progress, adding_up
 from ..traits import OnAnyMember
 from .restore import PREPARED
@@ -20,10 +21,15 @@ from .snapshot import Incomplete, receive_snapshot
 
 _UNDECODABLE = r"proto:\s"
 """etcd's error for a record that is not valid protobuf. The copy has no peers, so the record came from the log."""
+_PANIC = re.compile(r"^panic: (.+?)(?: \[recovered.*)?$", re.MULTILINE)
 
 
 class Unreadable(Failed):
     """The data of a survivor is damaged, so trying again does not help."""
+
+
+class CrashesEtcd(Unreadable):
+    """etcd reads the data, but panics on it, as on a log entry that it cannot apply. The other logs have that entry too."""
 
 
 @dataclass(frozen=True)
@@ -58,9 +64,14 @@ class SnapshotFromData(OnAnyMember):
                 host, Command(scripts.load("restore/revive"), values, about=str(self)), self.into, sent
             )
         except Incomplete as error:
-            if not re.search(f"{DAMAGED}|{_UNDECODABLE}", error.why):
-                raise
-            raise Unreadable(
-                f"{self.host}: its data is damaged, and etcd cannot start with it: {error.why}",
-                "recover from another node, or restore a backup",
-            ) from error
+            if re.search(f"{DAMAGED}|{_UNDECODABLE}", error.why):
+                raise Unreadable(
+                    f"{self.host}: its data is damaged, and etcd cannot start with it: {error.why}",
+                    "recover from another node, or restore a backup",
+                ) from error
+            if (panic := _PANIC.search(error.stderr)) and not re.search(NOT_DAMAGE, error.stderr):
+                raise CrashesEtcd(
+                    f"{self.host}: etcd crashes on a copy of its data: {untrusted.line(panic[1])}",
+                    "run `recover --salvage`, or restore a backup",
+                ) from error
+            raise

@@ -185,7 +185,7 @@ def _write(source: SnapshotSource, into: Path, sent: Callable[[int], None], limi
             if check.size < _MIN_SNAPSHOT_BYTES
             else "the download is incomplete or damaged"
         )
-        raise Incomplete(source.host, source.about, why, check.size)
+        raise Incomplete(source.host, source.about, why, check.size, errors)
     return Sums(check.size, check.sha256)
 
 
@@ -196,11 +196,12 @@ _MIN_SNAPSHOT_BYTES = 512
 class Incomplete(Failed):
     """The snapshot did not arrive completely."""
 
-    def __init__(self, host: str, about: str, why: str, size: int) -> None:
+    def __init__(self, host: str, about: str, why: str, size: int, stderr: str = "") -> None:
         super().__init__(
             f"{host}: {about}: {why} ({size} bytes received)", "check `health`, then run the task again"
         )
         self.why = why
+        self.stderr = stderr  # only its end
 
 
 def read(path: Path) -> Sums:

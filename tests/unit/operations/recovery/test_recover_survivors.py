@@ -21,7 +21,7 @@ from etcdctl_remote.operations.backups.surviving_logs import furthest, read_logs
 from etcdctl_remote.operations.recovery import from_survivor, recover
 from etcdctl_remote.operations.recovery.from_survivor import Choice, hint_next_best, loss_note
 from etcdctl_remote.operations.recovery.hints import UNDO_HINT, hint_on_failure
-from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable
+from etcdctl_remote.plan.steps.recover import CrashesEtcd, SnapshotFromData, Unreadable
 from etcdctl_remote.plan.steps.snapshot import Incomplete
 from etcdctl_remote.remote.host import Command
 from tests.simulation.builders import desired_cluster
@@ -67,6 +67,8 @@ def test_survivor_with_the_newest_log_is_chosen_unless_a_node_is_named() -> None
         ("fatal error: fault", Unreadable),
         ('{"level":"fatal","error":"walpb: crc mismatch: in file 0.wal"}', Unreadable),
         ("2026-12-20 18:59:28.582254 C | etcdmain: walpb: crc mismatch", Unreadable),
+        ("panic: failed to delete member from store [recovered]", CrashesEtcd),
+        ("panic: write member/snap/db: no space left on device", Incomplete),
         ("/var/lib/etcd has 5 KiB free, a copy takes 9 KiB", Incomplete),
     ],
 )
@@ -98,6 +100,11 @@ def test_hint_after_damaged_data_names_the_next_best_survivor(tmp_path: Path) ->
         raise Unreadable("n1: its data is damaged")
     assert caught.value.hint.startswith("run `recover --node n2` to use the data of n2, up to entry 7;")
     assert caught.value.hint.endswith("or restore a backup with `restore --from latest`")
+
+    # An entry that crashes etcd is in the other log too.
+    with pytest.raises(CrashesEtcd) as crash, hint_next_best(logs, logs["n1"]):
+        raise CrashesEtcd("n1: etcd crashes on a copy of its data")
+    assert crash.value.hint.startswith("run `recover --salvage`")
 
     # There is no other survivor.
     with pytest.raises(Unreadable) as caught, hint_next_best({"n1": logs["n1"]}, logs["n1"]):
