@@ -15,7 +15,7 @@ from invoke.tasks import Task
 
 FAMILIES = {"alarms": "list", "backup": "save", "certs": "list", "lab": None}
 """The first words that name a family of tasks, each with the task that the word alone stands for."""
-_MOST_USED = ("status", "deploy", "check", "backups", "overview", "certificates", "rotate")
+_MOST_USED = ("status", "deploy", "check", "backups", "certificates")
 """The files that are tried first. This only saves time."""
 
 

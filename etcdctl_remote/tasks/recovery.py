@@ -1,4 +1,4 @@
-"""The tasks that bring data back: `restore` from a backup, and `recover` from a surviving member."""
+"""The tasks that bring data back: `restore`, `recover` and `salvage`."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from ..engine.session.task_policy import rebuild_policy, upkeep_policy
 from ..errors import UsageError
 from ..values.ending import Ending
 from .runner.allow import parse_allowed
-from .runner.flags import choose_inventory, helps
+from .runner.flags import choose_inventory, command, helps
 from .runner.running import ChangeFlags, changing, consent_on, run_and_report, screen, user_interface
 
 if TYPE_CHECKING:
@@ -317,3 +317,55 @@ def recover(
         on_success = "every member is healthy. Next: `health`, `backup`"
         journal_flags = {"node": node, "salvage": salvage, "partial": partial}
         run_and_report(policy, rebuild, flags, on_success, journal_flags=journal_flags)
+
+
+@command
+@helps(
+    from_="a copy of the member's data directory, or a tar archive of it (required)",
+    out="the snapshot to write (required)",
+    wal="the folder of the log, if the member has a `wal-dir`",
+    backup="an older snapshot of the same cluster, on which the log can be replayed",
+    etcd="a folder with the programs of the member's etcd release (default: download them)",
+)
+def salvage(
+    context: Context,
+    from_: str = "",
+    out: str = "",
+    wal: str = "",
+    backup: str = "",
+    etcd: str = "",
+    partial: bool = False,
+    output: str = "text",
+) -> None:
+    """Make a snapshot from a damaged data directory.
+
+    Takes the newest sound state of the database, and lets a temporary etcd
+    replay the log from there. Says exactly what comes back. Needs no
+    inventory and no SSH, and never changes its input. For a cluster with an
+    inventory, `recover` does the same and rebuilds the cluster.
+
+    Example: `etcdctl-remote salvage --from etcd.tar.gz --out saved.db`
+    """
+    if not (from_ and out):
+        raise UsageError(
+            "salvage needs --from and --out", "give a copy of the data directory, and a name for the snapshot"
+        )
+    from ..console.run.transfer_progress import transfer_progress
+    from ..console.views.salvage import salvage_document, salvage_text
+    from ..operations.recovery.salvage_copy import CopyRequest, salvage_copy
+
+    request = CopyRequest(
+        source=Path(from_).expanduser(),
+        out=Path(out).expanduser(),
+        wal=_optional_path(wal),
+        backup=_optional_path(backup),
+        etcd=_optional_path(etcd),
+        partial=partial,
+    )
+    terminal = screen(output)
+    result = salvage_copy(request, functools.partial(transfer_progress, terminal), terminal.note)
+    terminal.result(salvage_text(result, request.out), salvage_document(result, request.out))
+
+
+def _optional_path(path: str) -> Path | None:
+    return Path(path).expanduser() if path else None

@@ -4,26 +4,36 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import replace
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..desired.inventory.durations import parse_duration
+from ..engine.session.cache import work_folder
 from ..engine.session.task_policy import StoreUse, read_policy
-from ..errors import UsageError
+from ..errors import Problem, UsageError
+from .recovery import choose_backup
 from .runner.deferred import Deferred
 from .runner.flags import choose_inventory, command, helps
 from .runner.last_lines import leave_out
+from .runner.printed_commands import commands, remember_inventory
 from .runner.running import look, screen, user_interface
 
 if TYPE_CHECKING:
     from ..console.terminal.output import Output
     from ..console.views.logs import LogLine
+    from ..desired.inventory.model import NodeSpec
     from ..engine.session.session import Session
+    from ..observed.data.wal_size import WalSize
     from ..observed.health import HealthReport
     from ..observed.report import Status
+    from ..operations.backups.fetch import FetchedBackup
+
+MAX_DEPTH = 20  # the most levels of prefixes that `usage` shows
 
 
 @command
@@ -279,3 +289,148 @@ def audit(context: Context, inventory: str = "", output: str = "text", run: str 
     default_limit = None if output == "json" else history.DEFAULT_RUN_COUNT
     runs, older = history.newest_runs(lines, last or default_limit, out.warn)
     out.result(history.runs_table(runs, older=older), history.runs_document(runs))
+
+
+@command
+@helps(file="an inventory; write the files after the task (default: all in this folder)")
+def overview(context: Context, file: list[str] = [], output: str = "text") -> None:  # noqa: B006 (repeatable)
+    """Show many clusters, one row each.
+
+    Asks all at once, and prints each row when its cluster has answered. It
+    changes nothing and asks for no password. Exits 0 if all are healthy, and
+    otherwise with the highest code: 1 unhealthy, 2 bad inventory, 3 unreachable.
+
+    Example: `etcdctl-remote overview prod.yaml test.yaml`
+    """
+    from ..console.views.overview import OverviewRow, document
+    from ..operations.status.overview import Summary, inventories, summary
+    from ..remote.fleet import HOSTS, Fleet
+    from .runner.open_session import open_session
+
+    paths = list(dict.fromkeys(map(Path, file))) or list(inventories(Path()))
+    if not paths:
+        raise UsageError("there is no inventory in this folder", "name the files, or go to their folder")
+    documents: dict[Path, object] = {}  # each cluster's part of the JSON output
+
+    def show_cluster(path: Path) -> Summary:
+        try:
+            with open_session(choose_inventory(str(path)), read_policy("overview")) as session:
+                result = summary(session, path)
+        except Problem as problem:
+            result = Summary(path, problem=problem)
+        with remember_inventory(str(path)), suppress(SystemExit):  # exit: the output pipe was closed
+            documents[path] = commands().all_with_inventory(document(result))  # its advice gets `-i PATH`
+            screen(output).show(OverviewRow(paths, result))
+        return result
+
+    screen(output).show(OverviewRow(paths))  # the headings
+    # `spread` runs a function in threads and handles Ctrl-C, so an empty fleet serves as a pool. `HOSTS` is its size.
+    answers = Fleet({}).spread({str(path): path for path in paths}, show_cluster, HOSTS).values()
+    for answer in answers:
+        if isinstance(answer, Exception):  # a bug: `show_cluster` catches every expected problem
+            raise answer
+    summaries = [answer for answer in answers if isinstance(answer, Summary)]
+    screen(output).result("", {"clusters": [documents[path] for path in paths]})
+    if worst := max(answer.exit_code for answer in summaries):
+        raise Exit(code=worst)
+
+
+@command
+@helps(
+    from_="read this backup: latest, a name, a file, a URL or NODE:NAME (default: a fresh snapshot)",
+    node="take the snapshot from this node (default: a follower)",
+    prefix="show only the keys with this prefix",
+    depth="how many levels of prefixes to show (default: 2)",
+)
+def usage(
+    context: Context,
+    inventory: str = "",
+    output: str = "text",
+    from_: str = "",
+    node: str = "",
+    prefix: str = "",
+    depth: int = 2,
+) -> None:
+    """Show what fills the database.
+
+    Splits its size into live keys, history and free pages, then by prefix.
+    It reads a snapshot on this computer, so the cluster gets no range
+    requests. Shows no values, and changes nothing.
+
+    Example: `etcdctl-remote usage --prefix /registry/ --depth 1`
+    """
+    from dataclasses import replace
+
+    from ..console.views.usage import UsageView, document
+    from ..desired.inventory.reader import load
+    from ..observed.diagnosis.remedies import OURS, wording_of
+    from ..operations.status.usage import usage as operation
+    from ..values.untrusted import typed_key
+
+    if from_ and node:
+        raise UsageError("--node cannot be used with --from", "leave out one of the two")
+    out = screen(output)
+    with work_folder() as folder:
+        if from_:
+            backup = _fetch_backup(inventory, out, from_, folder)
+            title = backup.name
+            path = backup.path
+            wal = None
+            retention = ""
+        else:
+            source, path, wal = _take_snapshot(choose_inventory(inventory), out, node, folder)
+            title = f"the database of {source.name}"
+            retention = source.settings.get("auto-compaction-retention", "")
+        report = replace(operation(path, typed_key(prefix), min(depth, MAX_DEPTH)), wal=wal)
+    # The advice differs for a cluster that another tool manages. A backup may have no inventory, and gets the default.
+    wording = OURS if from_ else wording_of(load(choose_inventory(inventory)))
+    view = UsageView(title, report, live=not from_, wording=wording, retention=retention)
+    out.result(view, {"source": title, **document(report)})
+
+
+def _fetch_backup(inventory: str, out: Output, source: str, folder: Path) -> FetchedBackup:
+    """Fetch a backup of any cluster. A plain file needs no inventory. Only a copy on a host needs a connection."""
+    from ..console.run.progress import progress
+    from ..console.run.transfer_progress import transfer_progress
+    from ..operations.backups.fetch import fetch_plain_file, is_plain_file
+    from ..operations.backups.fetch_from_host import HostCopy, local_snapshot
+    from ..operations.backups.latest_doubts import BackupUse
+    from .runner.open_session import open_session
+
+    if is_plain_file(source):
+        with transfer_progress(out, "fetch the backup") as count_bytes:
+            return fetch_plain_file(source, folder, count_bytes)
+    chosen = choose_backup(inventory, out, source, folder, BackupUse(only_reads=True), foreign=True)
+    if not isinstance(chosen, HostCopy):  # it is fetched already
+        return chosen
+    path = choose_inventory(inventory)
+    with (
+        progress(out) as listen,
+        open_session(path, read_policy("usage", "command"), ui=user_interface(out, listen)) as session,
+    ):
+        return local_snapshot(session, chosen)
+
+
+def _take_snapshot(
+    inventory: Path, out: Output, node: str, folder: Path
+) -> tuple[NodeSpec, Path, WalSize | None]:
+    """Save a fresh snapshot. Return its node, its file, and the size of its member's write-ahead log."""
+    from ..console.run.progress import progress
+    from ..observed.data.wal_size import measure
+    from ..operations.backups.save import save_fresh_snapshot
+    from ..operations.members.arguments import refuse_unknown_names
+    from .runner.open_session import open_session
+
+    refuse_unknown_names(inventory, node)
+    with (
+        progress(out) as listen,
+        open_session(inventory, read_policy("usage", "command"), ui=user_interface(out, listen)) as session,
+    ):
+        session.require_a_host()
+        source_node, path = save_fresh_snapshot(session, folder, node)
+        try:
+            wal = measure(session.observer.placement(source_node).wal, session.fleet.hosts[source_node])
+        except Problem as problem:
+            session.ui.tell(f"warning: the size of the write-ahead log is unknown: {problem.message}")
+            wal = None
+    return session.cluster.node(source_node), path, wal

@@ -1,9 +1,10 @@
-"""The tasks that maintain a cluster's database."""
+"""The tasks that maintain members and their hosts."""
 
 from __future__ import annotations
 
 import functools
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from invoke.context import Context
 from invoke.exceptions import Exit
@@ -14,6 +15,9 @@ from ..errors import UsageError
 from ..values.ending import Ending
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import ChangeFlags, changing, look, run_and_report, screen
+
+if TYPE_CHECKING:
+    pass
 
 
 @changing
@@ -120,3 +124,42 @@ def alarms_resolve(context: Context, flags: ChangeFlags) -> None:
 
     policy = replace(upkeep_policy("alarms.resolve"), repairs_data=True)  # members' data may differ after it
     run_and_report(policy, operation, flags, "the cluster accepts writes")
+
+
+@changing
+@helps(
+    run="a shell command to run as root on each host, while its member is stopped",
+    if_needed="reboot only where the system asks for it",
+    node="take only this node; can be repeated (default: all nodes)",
+    within="how long a host may take to return (default: 15m)",
+)
+def reboot(
+    context: Context,
+    flags: ChangeFlags,
+    run: str | None = None,
+    if_needed: bool = False,
+    node: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
+    within: str = "15m",
+) -> None:
+    """Patch and reboot the hosts, one at a time.
+
+    On each host it stops the member, runs your command, reboots, and waits
+    until the member has caught up. The leader goes last, and a safety check
+    runs before each stop. If the command fails or a host does not return, the
+    run stops and leaves the other hosts untouched.
+
+    Example: `etcdctl-remote reboot --run 'apt-get -y upgrade' --if-needed`
+    """
+    from ..desired.inventory.reader import load, refuse_unknown
+    from ..operations.upkeep.reboot import RebootRequest
+    from ..operations.upkeep.reboot import reboot as operation
+
+    refuse_unknown(node, load(choose_inventory(flags.inventory)))
+    if run is not None and not run.strip():
+        raise UsageError("--run was given no command", "leave it out to reboot without one")
+    request = RebootRequest(node, run or "", if_needed, parse_duration(within, "--within").total_seconds())
+    journal_flags = {"node": node, "run": bool(run), "if_needed": if_needed}
+    on_success = "every member is back and healthy"
+    reboot_hosts = functools.partial(operation, request=request)
+    policy = upkeep_policy("reboot", Ending.of("reboot", node=node, run=bool(run), if_needed=if_needed))
+    run_and_report(policy, reboot_hosts, flags, on_success, journal_flags=journal_flags)

@@ -21,8 +21,7 @@ from invoke.exceptions import Exit
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.pki.clients.issued import read_register
 from etcdctl_remote.pki.store import Store
-from etcdctl_remote.tasks.certificate_store import certs_init
-from etcdctl_remote.tasks.certificates import certs_export, certs_issue, certs_revoke
+from etcdctl_remote.tasks.certificates import certs_export, certs_init, certs_issue, certs_revoke
 from tests import exit_codes
 from tests.unit.program import PROGRAM, environment, run
 

@@ -22,7 +22,7 @@ from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.rotation import BOTH
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import StartEtcd
-from etcdctl_remote.tasks.rotate import rotate_certs
+from etcdctl_remote.tasks.certificates import rotate_certs
 from tests import exit_codes
 from tests.simulation.fake_hosts import fake_session
 

@@ -1,0 +1,42 @@
+"""The task that says whether the members hold the same data."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from invoke.context import Context
+from invoke.exceptions import Exit
+
+from ..engine.session.task_policy import read_policy
+from .runner.flags import choose_inventory, command
+from .runner.running import screen, user_interface
+
+if TYPE_CHECKING:
+    pass
+
+
+@command
+def compare(context: Context, inventory: str = "", output: str = "text") -> None:
+    """Check that all members hold the same data.
+
+    Compares their hashes at one revision. If they differ, it names the odd
+    member, the first keys that differ, and the command that repairs it. Shows
+    no values, and changes nothing. Exits 1 unless every member agrees.
+
+    Example: `etcdctl-remote compare`
+    """
+    from ..console.views.comparison import document, table
+    from ..engine.rollout.stability import observe_stable
+    from ..operations.compare.compare import compare as operation
+    from .runner.open_session import open_session
+
+    out = screen(output)
+    policy = read_policy("compare", "command")
+    with open_session(choose_inventory(inventory), policy, ui=user_interface(out)) as session:
+        session.require_a_host()
+        comparison = operation(session, observe_stable(session))
+        if not comparison.ok and session.journal:
+            session.journal.exit = 1
+    out.result(table(comparison), document(comparison))
+    if not comparison.ok:
+        raise Exit(code=1)
