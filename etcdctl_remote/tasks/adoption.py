@@ -21,8 +21,8 @@ from .runner.running import ChangeFlags, changing, run_and_report, screen, user_
 if TYPE_CHECKING:
     from ..desired.inventory.model import ClusterSpec
     from ..engine.session.session import Session
-    from ..operations.adoption.write_inventory import LookRequest
-    from ..operations.certificates.init import Imports
+    from ..features.adoption.write_inventory import LookRequest
+    from ..features.certificates.init import Imports
     from ..pki.keyring import Passphrase
 
 ADOPT = TaskPolicy("adopt", clients=None, keeps_schedule=False, needs_users=False, adopts=True)
@@ -69,8 +69,8 @@ def adopt(
     """
     from ..desired.inventory.init import SshFlags
     from ..desired.inventory.reader import load, refuse_ansible
-    from ..operations.adoption.write_inventory import LookRequest
-    from ..operations.certificates.init import Imports
+    from ..features.adoption.write_inventory import LookRequest
+    from ..features.certificates.init import Imports
 
     has_look_flags = bool(cluster or host or user or key or known_hosts)
     has_import_flags = bool(import_ or import_peer)
@@ -95,7 +95,7 @@ def adopt(
 
 def _look(flags: ChangeFlags, request: LookRequest) -> None:
     from ..console.views.adoption import survey_document, survey_table
-    from ..operations.adoption.write_inventory import write_from_hosts
+    from ..features.adoption.write_inventory import write_from_hosts
 
     path = Path(flags.inventory or DEFAULT).expanduser()
     written = not flags.dry_run
@@ -107,7 +107,7 @@ def _look(flags: ChangeFlags, request: LookRequest) -> None:
 
 def _look_attached(flags: ChangeFlags, cluster: ClusterSpec, password: Passphrase) -> None:
     from ..console.views.adoption import survey_document, survey_table
-    from ..operations.adoption.write_inventory import rewrite_attached
+    from ..features.adoption.write_inventory import rewrite_attached
 
     out = screen(flags.output)
     written = not flags.dry_run
@@ -116,7 +116,7 @@ def _look_attached(flags: ChangeFlags, cluster: ClusterSpec, password: Passphras
 
 
 def _take_over(flags: ChangeFlags, imports: Imports, password: Passphrase) -> None:
-    from ..operations.adoption.take_over import take_over
+    from ..features.adoption.take_over import take_over
 
     operation = functools.partial(take_over, imports=imports, root_password=password, backup=_take_backup)
     journal_flags = {"import": bool(imports.client or imports.peer)}
@@ -124,8 +124,8 @@ def _take_over(flags: ChangeFlags, imports: Imports, password: Passphrase) -> No
 
 
 def _undo_or_finish(flags: ChangeFlags, *, undo: bool) -> None:
-    from ..operations.adoption.finish import finish
-    from ..operations.adoption.undo import undo as give_back
+    from ..features.adoption.finish import finish
+    from ..features.adoption.undo import undo as give_back
 
     policy = replace(ADOPT, writes_units=False)  # neither applies the inventory's settings
     if undo:
@@ -139,7 +139,7 @@ def _take_backup(session: Session) -> None:
     """Take the backup that comes before the first restart, as `backup` does."""
     from ..backups.open import open_backup_stores
     from ..console.views.backup_results import saved_text
-    from ..operations.backups.save import BackupRequest, backup, refuse_locked_out
+    from ..features.backups.save import BackupRequest, backup, refuse_locked_out
 
     refuse_locked_out(session.cluster)  # if our own key could not decrypt the backup
     with work_folder() as folder:

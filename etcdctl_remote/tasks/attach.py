@@ -58,9 +58,9 @@ def attach(
     from ..desired.inventory import attached
     from ..desired.inventory.init import SshFlags
     from ..desired.inventory.model import MemberPlace
-    from ..operations.adoption.write_inventory import LookRequest
-    from ..operations.attach.attach import MemberChoice
-    from ..operations.attach.attach import attach as operation
+    from ..features.adoption.write_inventory import LookRequest
+    from ..features.attach.attach import MemberChoice
+    from ..features.attach.attach import attach as operation
 
     place = MemberPlace(
         run_by=_check_flag("--run-by", attached.check_run_by, run_by),

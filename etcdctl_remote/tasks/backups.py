@@ -61,9 +61,9 @@ def backup_save(
     from ..console.run.progress import progress
     from ..console.views.backup_results import saved_document, saved_text
     from ..desired.inventory.reader import load
-    from ..operations.backups.save import BackupRequest, refuse_locked_out, seal_pki
-    from ..operations.backups.save import backup as operation
-    from ..operations.members import arguments
+    from ..features.backups.save import BackupRequest, refuse_locked_out, seal_pki
+    from ..features.backups.save import backup as operation
+    from ..features.members import arguments
     from .runner.open_session import catch_up, open_session
 
     out = screen(output)
@@ -109,7 +109,7 @@ def backup_verify(
     from ..backups.open import open_backup_stores
     from ..console.run.progress import progress
     from ..console.views.backup_results import verified_document, verified_table
-    from ..operations.backups.verify import verify as operation
+    from ..features.backups.verify import verify as operation
     from .runner.open_session import open_session
 
     out = screen(output)
@@ -150,7 +150,7 @@ def backup_list(
     from ..console.views.backup_list import BackupsView, document
     from ..desired.inventory.reader import load
     from ..engine.session.prometheus import require_writable
-    from ..operations.backups.list import read_listings, write_metrics
+    from ..features.backups.list import read_listings, write_metrics
 
     out = screen(output)
     metrics_file = Path(metrics).expanduser() if metrics else None
@@ -184,8 +184,8 @@ def backup_prune(
     from ..backups.open import open_backup_stores
     from ..console.terminal.ask import TerminalAsker
     from ..console.views.backup_list import BackupsView, prune_result, question
-    from ..operations.backups.list import read_listings
-    from ..operations.backups.prune import PruneResult, describe_unknown_files, prune
+    from ..features.backups.list import read_listings
+    from ..features.backups.prune import PruneResult, describe_unknown_files, prune
     from .runner.open_session import open_journal
 
     out = screen(output)
@@ -245,7 +245,7 @@ def backup_schedule(
     Example: `etcdctl-remote backup.schedule --every 6h`
     """
     from ..desired.inventory.reader import load
-    from ..operations.backups import schedule
+    from ..features.backups import schedule
 
     request = schedule.parse_schedule_flags(every, keep, days, max_size)
     schedule.refuse_mixed(request, show=show, remove=remove)  # only one of settings, --show and --remove
@@ -278,7 +278,7 @@ def backup_schedule(
 
 def _show(inventory: str, output: str) -> None:
     from ..console.views.schedule import schedule_document, schedule_table
-    from ..operations.backups.schedule import show as operation
+    from ..features.backups.schedule import show as operation
 
     report = look("backup.schedule", lambda session: operation(session, _program()), inventory, output)
     screen(output).result(schedule_table(report), schedule_document(report))

@@ -35,8 +35,8 @@ from .runner.running import (
 if TYPE_CHECKING:
     from ..console.terminal.output import Output
     from ..desired.inventory.model import ClusterSpec
-    from ..operations.certificates.issue import Issuance
-    from ..operations.certificates.replace_ca import CaRequest
+    from ..features.certificates.issue import Issuance
+    from ..features.certificates.replace_ca import CaRequest
     from ..pki.generation import Due
     from ..pki.keyring import Ask, Passphrase
     from .runner.running import Operation
@@ -72,8 +72,8 @@ def certs_list(
     Example: `etcdctl-remote certs --fail-within 30d`
     """
     from ..console.views.certificates import CertificatesView, document
-    from ..operations.certificates import metrics as textfile
-    from ..operations.certificates.list import certs as operation
+    from ..features.certificates import metrics as textfile
+    from ..features.certificates.list import certs as operation
 
     # What expires within `window` is marked; what expires within `limit` fails the task.
     window, limit, metrics_file = _parse_list_flags(within, fail_within, metrics)
@@ -141,7 +141,7 @@ def certs_issue(
     Example: `etcdctl-remote certs.issue --name billing --out billing-certs`
     """
     from ..console.views import applications
-    from ..operations.certificates.issue import issue as operation
+    from ..features.certificates.issue import issue as operation
     from ..pki.clients.applications import IssueOptions
     from .runner.open_session import changing_store
 
@@ -179,7 +179,7 @@ def certs_export(
     Example: `etcdctl-remote certs.export --out client`
     """
     from ..console.views import applications
-    from ..operations.certificates.export import export as operation
+    from ..features.certificates.export import export as operation
     from ..pki.clients.applications import IssueOptions
     from .runner.open_session import changing_store, fill_in_addresses
 
@@ -197,7 +197,7 @@ def certs_export(
 
 def _with_auth_state(cluster: ClusterSpec, issuance: Issuance, path: Path, ui: UserInterface) -> Issuance:
     """For a certificate of Patroni, ask the cluster whether etcd's auth is on. Other kinds contact no host."""
-    from ..operations.certificates.auth_state import with_auth_state
+    from ..features.certificates.auth_state import with_auth_state
     from .runner.open_session import open_session
 
     policy = read_policy("read auth state")
@@ -223,9 +223,9 @@ def certs_revoke(
     Example: `etcdctl-remote certs.revoke --name billing`
     """
     from ..desired.inventory.reader import load
-    from ..operations.certificates.revocation_targets import RevokeOptions, refuse_bad_input
-    from ..operations.certificates.revoke import describe_success
-    from ..operations.certificates.revoke import revoke as operation
+    from ..features.certificates.revocation_targets import RevokeOptions, refuse_bad_input
+    from ..features.certificates.revoke import describe_success
+    from ..features.certificates.revoke import revoke as operation
     from .runner.open_session import catch_up
 
     path = choose_inventory(flags.inventory)
@@ -321,7 +321,7 @@ def rotate_certs(
 
 
 def _change_passwords(flags: ChangeFlags, *, unshared: bool) -> None:
-    from ..operations.clients.part import change_passwords
+    from ..features.clients.part import change_passwords
 
     clients = ClientUpdate(sets_auth=True, new_passwords=True)
     policy = replace(RENEWAL, unshared=unshared, clients=clients, ending=BY_DEPLOY)
@@ -329,7 +329,7 @@ def _change_passwords(flags: ChangeFlags, *, unshared: bool) -> None:
 
 
 def _replace_cas(flags: ChangeFlags, request: CaRequest, ca_only: str, *, unshared: bool) -> None:
-    from ..operations.certificates.replace_ca import replace_ca
+    from ..features.certificates.replace_ca import replace_ca
 
     clients = ClientUpdate(new_ca="client" in request.which)
     ending = Ending.of("rotate-certs", ca=not ca_only, ca_only=ca_only)
@@ -340,8 +340,8 @@ def _replace_cas(flags: ChangeFlags, request: CaRequest, ca_only: str, *, unshar
 
 
 def _renewal(due: Due, *, back: bool) -> Operation:
-    from ..operations.certificates.roll_back import roll_back
-    from ..operations.certificates.rotate import rotate
+    from ..features.certificates.roll_back import roll_back
+    from ..features.certificates.rotate import rotate
 
     return roll_back if back else functools.partial(rotate, due=due)
 
@@ -357,7 +357,7 @@ def _due(only: str, nodes: list[str], within: str | None, *, force: bool) -> Due
 
 
 def _ca_request(ca_only: str, *, before_leaves: bool, before_drop: bool) -> CaRequest:
-    from ..operations.certificates.replace_ca import CaRequest, Pause
+    from ..features.certificates.replace_ca import CaRequest, Pause
     from ..pki.rotation import BOTH
 
     pause: Pause = ""
@@ -457,8 +457,8 @@ def certs_init(
     Example: `etcdctl-remote certs.init --import ca.crt,ca.key`
     """
     from ..engine.rollout.lost_certificates import was_deployed
-    from ..operations.certificates.init import Imports, refuse_second_ca
-    from ..operations.certificates.init import certs_init as operation
+    from ..features.certificates.init import Imports, refuse_second_ca
+    from ..features.certificates.init import certs_init as operation
     from ..pki.store import Store
     from .runner.open_session import changing_store, open_session
 
@@ -503,7 +503,7 @@ def certs_backup(
 
     Example: `etcdctl-remote certs.backup --out demo-certs.tar.age`
     """
-    from ..operations.certificates.backup import backup as operation
+    from ..features.certificates.backup import backup as operation
     from ..pki.store import Store
     from .runner.open_session import open_offline
 
@@ -554,7 +554,7 @@ def certs_restore(
 
     Example: `etcdctl-remote certs.restore --from demo-certs.tar.age`
     """
-    from ..operations.certificates.restore import restore as operation
+    from ..features.certificates.restore import restore as operation
     from ..pki.copies import PKI
     from ..pki.store import Store
     from .runner.open_session import open_offline
@@ -589,7 +589,7 @@ def certs_restore(
 
 
 def _restore_from_hosts(inventory: str, out: Output, ui: UserInterface) -> None:
-    from ..operations.certificates.from_hosts import restore_from_hosts
+    from ..features.certificates.from_hosts import restore_from_hosts
     from .runner.open_session import open_session
 
     path = choose_inventory(inventory)
@@ -604,7 +604,7 @@ def _restore_from_hosts(inventory: str, out: Output, ui: UserInterface) -> None:
 
 
 def _restore_from_shared(inventory: str, out: Output, ui: UserInterface) -> None:
-    from ..operations.team.shared_store import restore_from_shared
+    from ..features.team.shared_store import restore_from_shared
     from .runner.open_session import open_session
 
     path = choose_inventory(inventory)

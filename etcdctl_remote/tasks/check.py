@@ -37,10 +37,10 @@ def check(context: Context, inventory: str = "", output: str = "text", from_: st
 def _check_hosts(inventory: str, output: str) -> bool:
     from ..console.run.progress import progress
     from ..desired.inventory.abilities import is_managed
+    from ..features.applications.check import check_clients
+    from ..features.deploy.check import check as check_managed
+    from ..features.status.attached_check import check_attached
     from ..observed.host.findings import Grade, document
-    from ..operations.applications.check import check_clients
-    from ..operations.deploy.check import check as check_managed
-    from ..operations.status.attached_check import check_attached
     from .runner.open_session import open_session
 
     out = screen(output)
@@ -68,7 +68,7 @@ def _check_hosts(inventory: str, output: str) -> bool:
 def _check_from(host: str, inventory: str, output: str) -> bool:
     from ..console.views.client_access import HostText, host_document
     from ..desired.inventory.ssh_target import SshTarget
-    from ..operations.applications.check import check_from
+    from ..features.applications.check import check_from
 
     try:
         target = SshTarget.parse(host)

@@ -27,7 +27,7 @@ def compare(context: Context, inventory: str = "", output: str = "text") -> None
     """
     from ..console.views.comparison import document, table
     from ..engine.rollout.stability import observe_stable
-    from ..operations.compare.compare import compare as operation
+    from ..features.compare.compare import compare as operation
     from .runner.open_session import open_session
 
     out = screen(output)

@@ -69,7 +69,7 @@ def init(
     """
     from ..desired.inventory.init import SshFlags, json_schema
     from ..desired.inventory.reader import load
-    from ..operations.deploy import init as operation
+    from ..features.deploy import init as operation
 
     if schema:
         screen("json").result("", json_schema())
@@ -94,8 +94,8 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
 
     Example: `etcdctl-remote plan`
     """
-    from ..operations.connect.parts import run_with_parts
-    from ..operations.deploy.deploy import deploy as operation
+    from ..features.connect.parts import run_with_parts
+    from ..features.deploy.deploy import deploy as operation
     from .runner.open_session import open_session
 
     out = screen(output)
@@ -123,10 +123,10 @@ def deploy(context: Context, flags: ChangeFlags, unshared: bool = False, replace
     @Deferred  # imports the operation while the SSH logins wait for the network
     def operation() -> Operation:
         if replace:
-            from ..operations.reinstall.reinstall import reinstall
+            from ..features.reinstall.reinstall import reinstall
 
             return reinstall
-        from ..operations.deploy.deploy import deploy
+        from ..features.deploy.deploy import deploy
 
         return deploy
 
@@ -155,7 +155,7 @@ def start(
 
     Example: `etcdctl-remote start`
     """
-    from ..operations.deploy.start_stop import start as operation
+    from ..features.deploy.start_stop import start as operation
 
     flags = ChangeFlags(inventory, output, yes, dry_run, confirm, allow)
     run_and_report(START, operation, flags, "every started member is healthy")
@@ -179,7 +179,7 @@ def stop(
 
     Example: `etcdctl-remote stop`
     """
-    from ..operations.deploy.start_stop import stop as operation
+    from ..features.deploy.start_stop import stop as operation
 
     flags = ChangeFlags(inventory, output, yes, dry_run, confirm, allow)
     run_and_report(_STOP, operation, flags, "every member is stopped. Next: `start`")
@@ -206,7 +206,7 @@ def restart(
 
     @Deferred
     def operation() -> Operation:
-        from ..operations.deploy.restart import restart
+        from ..features.deploy.restart import restart
 
         return functools.partial(restart, nodes=node)
 
@@ -254,7 +254,7 @@ def destroy(
 
 
 def _remove_cluster(flags: ChangeFlags, *, delete_data: bool, outdated: bool) -> None:
-    from ..operations.deploy.destroy import destroy
+    from ..features.deploy.destroy import destroy
 
     ending = Ending.of("destroy", delete_data=delete_data)
     policy = dataclasses.replace(
@@ -267,7 +267,7 @@ def _remove_cluster(flags: ChangeFlags, *, delete_data: bool, outdated: bool) ->
 
 
 def _undo_destroy(flags: ChangeFlags, date: str, *, outdated: bool) -> None:
-    from ..operations.deploy.undo_destroy import undo_destroy
+    from ..features.deploy.undo_destroy import undo_destroy
 
     policy = dataclasses.replace(_destroy_policy(outdated=outdated), ending=BY_DEPLOY)
     operation = functools.partial(undo_destroy, date=date)

@@ -27,7 +27,7 @@ def diagnose(context: Context, inventory: str = "", output: str = "text", since:
     Example: `etcdctl-remote diagnose --since 30m`
     """
     from ..console.views.diagnosis import DiagnosisView, document
-    from ..operations.diagnose.diagnose import diagnose as operation
+    from ..features.diagnose.diagnose import diagnose as operation
 
     seconds = max(1, int(parse_duration(since, "--since").total_seconds()))
     findings = look("diagnose", lambda session: operation(session, seconds), inventory, output)

@@ -41,7 +41,7 @@ def members(context: Context, inventory: str = "", output: str = "text") -> None
     Example: `etcdctl-remote members`
     """
     from ..console.views.members import members_document, members_table
-    from ..operations.status.members import members as operation
+    from ..features.status.members import members as operation
 
     report = look("members", operation, inventory, output)
     screen(output).result(members_table(report), members_document(report))
@@ -58,8 +58,8 @@ def move_leader(context: Context, flags: ChangeFlags, to: str = "") -> None:
 
     Example: `etcdctl-remote move-leader --to n2`
     """
-    from ..operations.members import arguments
-    from ..operations.members.move_leader import move_leader as operation
+    from ..features.members import arguments
+    from ..features.members.move_leader import move_leader as operation
 
     arguments.refuse_unknown_names(choose_inventory(flags.inventory), to)
     transfer = functools.partial(operation, to=to)
@@ -84,8 +84,8 @@ def add_node(
 
     Example: `etcdctl-remote add-node --name n4`
     """
-    from ..operations.members import arguments
-    from ..operations.members.add import add_node as operation
+    from ..features.members import arguments
+    from ..features.members.add import add_node as operation
 
     arguments.refuse_unknown_names(choose_inventory(flags.inventory), *name)
     add_members = functools.partial(operation, named=tuple(dict.fromkeys(name)))
@@ -105,8 +105,8 @@ def promote(context: Context, flags: ChangeFlags, name: str = "") -> None:
 
     Example: `etcdctl-remote promote --name n4`
     """
-    from ..operations.members import arguments
-    from ..operations.members.promote import promote as operation
+    from ..features.members import arguments
+    from ..features.members.promote import promote as operation
 
     arguments.refuse_unknown_names(choose_inventory(flags.inventory), name)
     promote_learner = functools.partial(operation, name=name)
@@ -126,8 +126,8 @@ def remove_node(context: Context, flags: ChangeFlags, name: str = "") -> None:
 
     Example: `etcdctl-remote remove-node --name n3`
     """
-    from ..operations.members import arguments
-    from ..operations.members.remove import remove_node as operation
+    from ..features.members import arguments
+    from ..features.members.remove import remove_node as operation
 
     arguments.remove_node(choose_inventory(flags.inventory), name)  # checks the flags
     remove_member = functools.partial(operation, name=name)
@@ -154,8 +154,8 @@ def replace_node(context: Context, flags: ChangeFlags, name: str = "", with_: st
 
     Example: `etcdctl-remote replace-node --name n3 --with n4`
     """
-    from ..operations.members import arguments
-    from ..operations.members.replace import replace_node as operation
+    from ..features.members import arguments
+    from ..features.members.replace import replace_node as operation
 
     arguments.replace_node(choose_inventory(flags.inventory), name, with_)  # checks the flags
     replace_member = functools.partial(operation, old=name, new=with_ or name)
@@ -186,13 +186,13 @@ def readdress(context: Context, flags: ChangeFlags, name: str = "", address: str
 
     Example: `etcdctl-remote readdress --name n2 --address 10.0.1.12`
     """
-    from ..operations.members import arguments
-    from ..operations.recovery.hints import hint_on_lost_host
+    from ..features.members import arguments
+    from ..features.recovery.hints import hint_on_lost_host
 
     arguments.readdress(choose_inventory(flags.inventory), name, address)  # checks the flags
 
     def move_members(session: Session, consent: Consent) -> Plan:
-        from ..operations.members.readdress import readdress
+        from ..features.members.readdress import readdress
 
         return readdress(session, consent, name, address)
 

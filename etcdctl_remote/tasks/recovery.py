@@ -22,10 +22,10 @@ if TYPE_CHECKING:
     from ..console.terminal.output import Output
     from ..engine.session.consent import Consent
     from ..engine.session.session import Session
+    from ..features.backups.fetch_from_host import ChosenBackup
+    from ..features.backups.latest_doubts import BackupUse
     from ..observed.data.keys import Selection
     from ..observed.kubernetes.places import NamespaceKeys
-    from ..operations.backups.fetch_from_host import ChosenBackup
-    from ..operations.backups.latest_doubts import BackupUse
     from ..plan.step import Plan
 
 
@@ -109,7 +109,7 @@ def restore(
 
 def _use(**flags: bool | list[str]) -> BackupUse:
     """Spell out the flags that advice must repeat with another backup."""
-    from ..operations.backups.latest_doubts import BackupUse
+    from ..features.backups.latest_doubts import BackupUse
 
     words = []
     for name, value in flags.items():
@@ -121,10 +121,10 @@ def _use(**flags: bool | list[str]) -> BackupUse:
 
 
 def _restore(flags: ChangeFlags, source: str, *, foreign: bool, outdated: bool, unshared: bool) -> None:
-    from ..operations.backups.fetch import LATEST
-    from ..operations.backups.fetch_from_host import local_snapshot
-    from ..operations.recovery.hints import hint_on_lost_host
-    from ..operations.recovery.restore import restore as operation
+    from ..features.backups.fetch import LATEST
+    from ..features.backups.fetch_from_host import local_snapshot
+    from ..features.recovery.hints import hint_on_lost_host
+    from ..features.recovery.restore import restore as operation
 
     with work_folder() as folder:
         use = _use(foreign=foreign, outdated=outdated, unshared=unshared)
@@ -171,9 +171,9 @@ def _restore_keys(
     overwrite: bool,
 ) -> None:
     """Restore some keys. `source` names a backup, or is a revision in the cluster's own history."""
-    from ..operations.backups.fetch_from_host import local_snapshot
-    from ..operations.recovery.key_source import KeyRequest
-    from ..operations.recovery.restore_keys import describe_success, restore_keys
+    from ..features.backups.fetch_from_host import local_snapshot
+    from ..features.recovery.key_source import KeyRequest
+    from ..features.recovery.restore_keys import describe_success, restore_keys
 
     with work_folder() as folder:
         chosen: ChosenBackup | int
@@ -220,8 +220,8 @@ def choose_backup(
     """Find the backup that `--from` names, and fetch and check it in `folder`. NODE:NAME is only parsed, not fetched."""
     from ..console.run.transfer_progress import transfer_progress
     from ..desired.inventory.reader import load
-    from ..operations.backups.fetch import Fetcher, locate_backup
-    from ..operations.backups.fetch_from_host import parse_host_copy
+    from ..features.backups.fetch import Fetcher, locate_backup
+    from ..features.backups.fetch_from_host import parse_host_copy
 
     cluster = load(choose_inventory(inventory))
     if on_host := parse_host_copy(cluster, source, folder, foreign=foreign):
@@ -238,7 +238,7 @@ def _choose_and_accept(
     """Check as much of the backup as is possible before any host is locked."""
     from ..desired.inventory.abilities import has_store
     from ..desired.inventory.reader import load
-    from ..operations.recovery.restore import accept
+    from ..features.recovery.restore import accept
     from ..pki.store import Store
     from .runner.open_session import catch_up
 
@@ -268,9 +268,9 @@ def _choose_and_accept(
 
 
 def _undo(flags: ChangeFlags, *, outdated: bool) -> None:
-    from ..operations.recovery.hints import hint_on_lost_host
-    from ..operations.recovery.undo import describe_success
-    from ..operations.recovery.undo import undo as operation
+    from ..features.recovery.hints import hint_on_lost_host
+    from ..features.recovery.undo import describe_success
+    from ..features.recovery.undo import undo as operation
 
     with work_folder() as folder, hint_on_lost_host("restore --undo", choose_inventory(flags.inventory)):
         policy = replace(rebuild_policy("restore", outdated=outdated), undoes=True)
@@ -305,9 +305,9 @@ def recover(
 
     Example: `etcdctl-remote recover --dry-run`
     """
-    from ..operations.members import arguments
-    from ..operations.recovery.hints import hint_on_lost_host
-    from ..operations.recovery.recover import recover as operation
+    from ..features.members import arguments
+    from ..features.recovery.hints import hint_on_lost_host
+    from ..features.recovery.recover import recover as operation
 
     path = choose_inventory(flags.inventory)
     arguments.refuse_unknown_names(path, node)
@@ -352,7 +352,7 @@ def salvage(
         )
     from ..console.run.transfer_progress import transfer_progress
     from ..console.views.salvage import salvage_document, salvage_text
-    from ..operations.recovery.salvage_copy import CopyRequest, salvage_copy
+    from ..features.recovery.salvage_copy import CopyRequest, salvage_copy
 
     request = CopyRequest(
         source=Path(from_).expanduser(),

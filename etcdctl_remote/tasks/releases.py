@@ -31,7 +31,7 @@ def versions(context: Context, inventory: str = "", output: str = "text") -> Non
     Example: `etcdctl-remote versions`
     """
     from ..console.views.versions import versions_document, versions_table
-    from ..operations.status.versions import look_up_versions
+    from ..features.status.versions import look_up_versions
     from ..releases import newer_patches
 
     report, release = look(
@@ -63,8 +63,8 @@ def upgrade(context: Context, flags: ChangeFlags, to: str = "", pause: bool = Fa
     """
     from ..desired.etcd.upgrade_path import parse_upgrade_target
     from ..desired.inventory.reader import load
-    from ..operations.releases.upgrade import UpgradeRequest
-    from ..operations.releases.upgrade import upgrade as operation
+    from ..features.releases.upgrade import UpgradeRequest
+    from ..features.releases.upgrade import upgrade as operation
 
     if not to:
         raise UsageError(
@@ -98,7 +98,7 @@ def downgrade(context: Context, flags: ChangeFlags, to: str = "") -> None:
     target = parse_upgrade_target(to) if is_exact else parse_downgrade_target(to)
 
     def downgrade_members(session: Session, consent: Consent) -> Plan:
-        from ..operations.releases.downgrade import downgrade as operation
+        from ..features.releases.downgrade import downgrade as operation
 
         return operation(session, consent, target, exact=is_exact)
 

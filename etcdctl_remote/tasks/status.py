@@ -28,10 +28,10 @@ if TYPE_CHECKING:
     from ..console.views.logs import LogLine
     from ..desired.inventory.model import NodeSpec
     from ..engine.session.session import Session
+    from ..features.backups.fetch import FetchedBackup
     from ..observed.data.wal_size import WalSize
     from ..observed.health import HealthReport
     from ..observed.report import Status
-    from ..operations.backups.fetch import FetchedBackup
 
 MAX_DEPTH = 20  # the most levels of prefixes that `usage` shows
 
@@ -48,7 +48,7 @@ def health(context: Context, inventory: str = "", output: str = "text") -> None:
 
     @Deferred  # imports the operation while the SSH logins wait for the network
     def operation() -> Callable[[Session], HealthReport]:
-        from ..operations.status.health import health
+        from ..features.status.health import health
 
         return health
 
@@ -74,7 +74,7 @@ def status(context: Context, inventory: str = "", output: str = "text", watch: b
 
     @Deferred
     def operation() -> Callable[[Session], Status]:
-        from ..operations.status.status import status
+        from ..features.status.status import status
 
         return status
 
@@ -92,7 +92,7 @@ def status(context: Context, inventory: str = "", output: str = "text", watch: b
 
 def _watch(inventory: str, output: str) -> None:
     from ..console.views.watch import show
-    from ..operations.watch.watch import Passwords, watch_members
+    from ..features.watch.watch import Passwords, watch_members
     from .runner.open_session import open_session
 
     if output == "json":
@@ -131,8 +131,8 @@ def may(
     Example: `etcdctl-remote may --act restart --node n2`
     """
     from ..console.views.may import verdict_document, verdict_table
-    from ..operations.status.may import may as operation
-    from ..operations.status.may import refuse_bad_arguments
+    from ..features.status.may import may as operation
+    from ..features.status.may import refuse_bad_arguments
     from .runner.open_session import open_session
 
     refuse_bad_arguments(choose_inventory(inventory), act, node)
@@ -160,8 +160,8 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
     Example: `etcdctl-remote etcdctl -c 'member list -w table'`
     """
     from ..console.terminal.passthrough import passthrough
-    from ..operations.status.etcdctl import run_etcdctl as operation
-    from ..operations.status.etcdctl import split, verb
+    from ..features.status.etcdctl import run_etcdctl as operation
+    from ..features.status.etcdctl import split, verb
     from .runner.open_session import open_session
 
     words = split(command)
@@ -207,8 +207,8 @@ def logs(
 
     Example: `etcdctl-remote logs --level warn --since 1h`
     """
+    from ..features.status.logs import SEARCHED_LINES, LogFilter, log_file_notes, streams
     from ..observed.member.log_entry import LEVELS
-    from ..operations.status.logs import SEARCHED_LINES, LogFilter, log_file_notes, streams
     from .runner.open_session import open_session
 
     if follow and output == "json":
@@ -303,7 +303,7 @@ def overview(context: Context, file: list[str] = [], output: str = "text") -> No
     Example: `etcdctl-remote overview prod.yaml test.yaml`
     """
     from ..console.views.overview import OverviewRow, document
-    from ..operations.status.overview import Summary, inventories, summary
+    from ..features.status.overview import Summary, inventories, summary
     from ..remote.fleet import HOSTS, Fleet
     from .runner.open_session import open_session
 
@@ -363,8 +363,8 @@ def usage(
 
     from ..console.views.usage import UsageView, document
     from ..desired.inventory.reader import load
+    from ..features.status.usage import usage as operation
     from ..observed.diagnosis.remedies import OURS, wording_of
-    from ..operations.status.usage import usage as operation
     from ..values.untrusted import typed_key
 
     if from_ and node:
@@ -392,9 +392,9 @@ def _fetch_backup(inventory: str, out: Output, source: str, folder: Path) -> Fet
     """Fetch a backup of any cluster. A plain file needs no inventory. Only a copy on a host needs a connection."""
     from ..console.run.progress import progress
     from ..console.run.transfer_progress import transfer_progress
-    from ..operations.backups.fetch import fetch_plain_file, is_plain_file
-    from ..operations.backups.fetch_from_host import HostCopy, local_snapshot
-    from ..operations.backups.latest_doubts import BackupUse
+    from ..features.backups.fetch import fetch_plain_file, is_plain_file
+    from ..features.backups.fetch_from_host import HostCopy, local_snapshot
+    from ..features.backups.latest_doubts import BackupUse
     from .runner.open_session import open_session
 
     if is_plain_file(source):
@@ -416,9 +416,9 @@ def _take_snapshot(
 ) -> tuple[NodeSpec, Path, WalSize | None]:
     """Save a fresh snapshot. Return its node, its file, and the size of its member's write-ahead log."""
     from ..console.run.progress import progress
+    from ..features.backups.save import save_fresh_snapshot
+    from ..features.members.arguments import refuse_unknown_names
     from ..observed.data.wal_size import measure
-    from ..operations.backups.save import save_fresh_snapshot
-    from ..operations.members.arguments import refuse_unknown_names
     from .runner.open_session import open_session
 
     refuse_unknown_names(inventory, node)

@@ -44,9 +44,9 @@ def defrag(
 
     Example: `etcdctl-remote defrag --node n2 --budget 30`
     """
-    from ..operations.members import arguments
-    from ..operations.upkeep.defrag import Thresholds
-    from ..operations.upkeep.defrag import defrag as operation
+    from ..features.members import arguments
+    from ..features.upkeep.defrag import Thresholds
+    from ..features.upkeep.defrag import defrag as operation
 
     if free > 100:
         raise UsageError(
@@ -76,8 +76,8 @@ def compact(context: Context, flags: ChangeFlags, revision: int = 0, older_than:
 
     Example: `etcdctl-remote compact --older-than 24h`
     """
-    from ..operations.upkeep.compact import CompactRequest
-    from ..operations.upkeep.compact import compact as operation
+    from ..features.upkeep.compact import CompactRequest
+    from ..features.upkeep.compact import compact as operation
 
     if bool(revision) == bool(older_than):
         raise UsageError(
@@ -101,7 +101,7 @@ def alarms_list(context: Context, inventory: str = "", output: str = "text") -> 
     Example: `etcdctl-remote alarms`
     """
     from ..console.views.alarms import alarms_document, alarms_table
-    from ..operations.status.alarms import alarms as operation
+    from ..features.status.alarms import alarms as operation
 
     alarms = look("alarms", operation, inventory, output)
     screen(output).result(alarms_table(alarms), alarms_document(alarms))
@@ -120,7 +120,7 @@ def alarms_resolve(context: Context, flags: ChangeFlags) -> None:
 
     Example: `etcdctl-remote alarms.resolve`
     """
-    from ..operations.upkeep.resolve_alarms import resolve as operation
+    from ..features.upkeep.resolve_alarms import resolve as operation
 
     policy = replace(upkeep_policy("alarms.resolve"), repairs_data=True)  # members' data may differ after it
     run_and_report(policy, operation, flags, "the cluster accepts writes")
@@ -151,8 +151,8 @@ def reboot(
     Example: `etcdctl-remote reboot --run 'apt-get -y upgrade' --if-needed`
     """
     from ..desired.inventory.reader import load, refuse_unknown
-    from ..operations.upkeep.reboot import RebootRequest
-    from ..operations.upkeep.reboot import reboot as operation
+    from ..features.upkeep.reboot import RebootRequest
+    from ..features.upkeep.reboot import reboot as operation
 
     refuse_unknown(node, load(choose_inventory(flags.inventory)))
     if run is not None and not run.strip():

@@ -11,8 +11,8 @@ from dataclasses import replace
 from typing import Any
 
 from etcdctl_remote.engine import confirmation
-from etcdctl_remote.operations.deploy import restart
-from etcdctl_remote.operations.members import remove
+from etcdctl_remote.features.deploy import restart
+from etcdctl_remote.features.members import remove
 from etcdctl_remote.plan import execute, permit
 from etcdctl_remote.plan.step import Gate, Plan, Stage
 from etcdctl_remote.plan.steps.membership import RemoveMember

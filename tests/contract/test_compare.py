@@ -21,14 +21,14 @@ from etcdctl_remote.backups.differences import Difference
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.etcd_files.wal import Tail
+from etcdctl_remote.features.backups.surviving_logs import Survivor, keep_agreeing_logs
+from etcdctl_remote.features.compare import stall
+from etcdctl_remote.features.compare.compare import compare, compare_for_backup
+from etcdctl_remote.features.compare.refusals import refuse_different
+from etcdctl_remote.features.recovery.other_sides import find_sides
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.member import etcdctl
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
-from etcdctl_remote.operations.backups.surviving_logs import Survivor, keep_agreeing_logs
-from etcdctl_remote.operations.compare import stall
-from etcdctl_remote.operations.compare.compare import compare, compare_for_backup
-from etcdctl_remote.operations.compare.refusals import refuse_different
-from etcdctl_remote.operations.recovery.other_sides import find_sides
 from etcdctl_remote.plan.steps import snapshot
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.lab.fixture_types import NEWEST

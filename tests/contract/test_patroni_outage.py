@@ -19,12 +19,12 @@ from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.etcd_api.grpc import Grpc
+from etcdctl_remote.features.patroni import outage_pause, patroni, resume
+from etcdctl_remote.features.patroni.part import PatroniPart
+from etcdctl_remote.features.patroni.record import read_records
+from etcdctl_remote.features.unfinished.in_etcd import has_our_pause
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.data.keys import to_base64
-from etcdctl_remote.operations.patroni import outage_pause, patroni, resume
-from etcdctl_remote.operations.patroni.part import PatroniPart
-from etcdctl_remote.operations.patroni.record import read_records
-from etcdctl_remote.operations.unfinished.in_etcd import has_our_pause
 from etcdctl_remote.plan.events import Waiting
 from etcdctl_remote.plan.permit import permit_for_steps
 from etcdctl_remote.plan.quorum_gate import Risk
@@ -38,7 +38,7 @@ from tests.contract.tls_member import LoopbackHost
 from tests.simulation.cluster import Crash
 from tests.simulation.consent import unattended_consent
 from tests.unit.desired.inventories import parse_inventory
-from tests.unit.operations.patroni.patroni_keys import PREFIX, keys, member
+from tests.unit.features.patroni.patroni_keys import PREFIX, keys, member
 from tests.waiting import PATIENCE
 
 pytestmark = [pytest.mark.contract, pytest.mark.slow]

@@ -19,7 +19,7 @@ from etcdctl_remote.observed.data import keys
 from etcdctl_remote.observed.data.keys import to_base64
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.contract.tls_member import LoopbackHost
-from tests.unit.operations.patroni import patroni_keys
+from tests.unit.features.patroni import patroni_keys
 from tests.waiting import PATIENCE
 
 pytestmark = [pytest.mark.contract, pytest.mark.slow]

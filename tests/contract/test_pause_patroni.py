@@ -13,16 +13,16 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.etcd_files.revisions import Revisions
+from etcdctl_remote.features.patroni import old_keys
+from etcdctl_remote.features.patroni.rebuild_pause import Pause
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.data.keys import KeyValue
-from etcdctl_remote.operations.patroni import old_keys
-from etcdctl_remote.operations.patroni.rebuild_pause import Pause
 from etcdctl_remote.plan.step import ignore_progress
 from etcdctl_remote.plan.steps.edit_snapshot import EditSnapshot
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
-from tests.unit.operations.patroni.patroni_keys import keys, member, scopes
+from tests.unit.features.patroni.patroni_keys import keys, member, scopes
 
 pytestmark = [pytest.mark.contract, pytest.mark.slow]
 

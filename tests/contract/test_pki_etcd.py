@@ -18,11 +18,11 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.features.certificates.issue import issue
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.connectivity.attempt import Reach, connect
 from etcdctl_remote.observed.connectivity.setup import Port, Url
 from etcdctl_remote.observed.member.etcdctl import listed_by_peer_port
-from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.generation import Generation

@@ -15,7 +15,7 @@ import pytest
 from etcdctl_remote.backups.drill import Unrestorable, drill_locally
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.errors import Damaged, UsageError
-from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher, locate_backup
+from etcdctl_remote.features.backups.fetch import FetchedBackup, Fetcher, locate_backup
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.lab.fixture_types import NEWEST, Release
 from tests.simulation.fake_hosts import cluster_spec

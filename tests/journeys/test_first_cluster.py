@@ -30,7 +30,7 @@ def test_a_new_cluster_is_healthy_gets_new_certificates_and_is_restored(lab_fact
     assert "test restore passed" in drive.must(lab, "backup").out
     # `health` must stay quick, also now that there is a backup.
     modules = loaded_modules(lab, "health")
-    assert "etcdctl_remote.operations.status.health" in modules
+    assert "etcdctl_remote.features.status.health" in modules
     assert len(modules) <= MOST_MODULES, " ".join(modules)
 
     drive.put(n1, "greeting", "overwritten")

@@ -10,9 +10,9 @@ import pytest
 from etcdctl_remote.engine.rollout import apply, stability
 from etcdctl_remote.engine.session.local_certificates import StoreAccess
 from etcdctl_remote.engine.session.session import Session
-from etcdctl_remote.operations.members import readdress_rebuild
-from etcdctl_remote.operations.members.readdress import follow_inventory
-from etcdctl_remote.operations.recovery import from_survivor, other_members, rebuild, recover, resume
+from etcdctl_remote.features.members import readdress_rebuild
+from etcdctl_remote.features.members.readdress import follow_inventory
+from etcdctl_remote.features.recovery import from_survivor, other_members, rebuild, recover, resume
 from etcdctl_remote.plan.step import Plan
 from tests.simulation.builders import FAKE_ARCHIVE
 from tests.simulation.consent import unattended_consent

@@ -11,11 +11,11 @@ from etcdctl_remote import scripts
 from etcdctl_remote.desired.inventory.init import SshFlags
 from etcdctl_remote.desired.inventory.ssh_target import SshTarget
 from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.features.adoption import installation_checks, read_hosts
+from etcdctl_remote.features.adoption.describe import merge_members
+from etcdctl_remote.features.adoption.inventory_yaml import inventory_text
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.host.foreign import Foreign
-from etcdctl_remote.operations.adoption import installation_checks, read_hosts
-from etcdctl_remote.operations.adoption.describe import merge_members
-from etcdctl_remote.operations.adoption.inventory_yaml import inventory_text
 from etcdctl_remote.plan.steps.adoption import (
     BeginRecord,
     CopyRelease,
@@ -29,7 +29,7 @@ from tests.simulation.fake_hosts import command_result
 from tests.simulation.machine import DATA, MARKER, Machine
 from tests.simulation.site import SiteHost, SiteWorld
 from tests.simulation.terminal import Terminal, open_terminal
-from tests.unit.operations.adoption.installations import installation
+from tests.unit.features.adoption.installations import installation
 
 VERSION = "3.6.14"
 OLD_UNIT = "etcd.service"

@@ -18,11 +18,11 @@ from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.session.consent import Asker
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import CommandFailed, Problem, Unreachable
+from etcdctl_remote.features.certificates.replace_ca import CaRequest, replace_ca
+from etcdctl_remote.features.certificates.roll_back import roll_back
+from etcdctl_remote.features.certificates.rotate import rotate
 from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.operations.certificates.replace_ca import CaRequest, replace_ca
-from etcdctl_remote.operations.certificates.roll_back import roll_back
-from etcdctl_remote.operations.certificates.rotate import rotate
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Due, Generation, State
 from etcdctl_remote.pki.store import Store

@@ -18,17 +18,17 @@ from etcdctl_remote.engine.installation.attached.connections import AttachedConn
 from etcdctl_remote.engine.session.task_policy import upkeep_policy
 from etcdctl_remote.errors import Unreachable
 from etcdctl_remote.etcd_files.stored_cluster import StoredCluster
+from etcdctl_remote.features.backups import damaged_members, save, surviving_logs
+from etcdctl_remote.features.backups.fetch import FetchedBackup
+from etcdctl_remote.features.backups.source import agreement
+from etcdctl_remote.features.compare.compare import compare, compare_serving
+from etcdctl_remote.features.compare.comparison import advise
+from etcdctl_remote.features.patroni import old_keys, patroni
+from etcdctl_remote.features.recovery import other_members, other_sides, restore
+from etcdctl_remote.features.status import health as health_module
+from etcdctl_remote.features.status import health_faults
+from etcdctl_remote.features.status import status as status_module
 from etcdctl_remote.observed.health import EndpointHealth
-from etcdctl_remote.operations.backups import damaged_members, save, surviving_logs
-from etcdctl_remote.operations.backups.fetch import FetchedBackup
-from etcdctl_remote.operations.backups.source import agreement
-from etcdctl_remote.operations.compare.compare import compare, compare_serving
-from etcdctl_remote.operations.compare.comparison import advise
-from etcdctl_remote.operations.patroni import old_keys, patroni
-from etcdctl_remote.operations.recovery import other_members, other_sides, restore
-from etcdctl_remote.operations.status import health as health_module
-from etcdctl_remote.operations.status import health_faults
-from etcdctl_remote.operations.status import status as status_module
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.journal_entries import journal_path
 from etcdctl_remote.plan.step import Plan, Stage
@@ -41,7 +41,7 @@ from tests.simulation.machine import DATA
 from tests.simulation.member_files import replayed_keys
 from tests.simulation.rebuilds import LOG_READERS, RESTORE, Operator, new_operator
 from tests.unit.backups.manifests import manifest
-from tests.unit.operations.backups.backup_files import put_backup, snapshot_bytes, with_checksums
+from tests.unit.features.backups.backup_files import put_backup, snapshot_bytes, with_checksums
 
 WITHOUT_QUORUM = Agreement(Confirmation.UNCONFIRMED, ("n1",), why="there was no quorum")
 _COMMAND = re.compile(r"`((?:backup --accept|start|recover|restore|replace-node|remove-node)\b[^`]*)`")

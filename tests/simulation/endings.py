@@ -11,9 +11,9 @@ import pytest
 
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.features.backups.fetch import FetchedBackup
+from etcdctl_remote.features.recovery import restore
 from etcdctl_remote.observed.member import auth
-from etcdctl_remote.operations.backups.fetch import FetchedBackup
-from etcdctl_remote.operations.recovery import restore
 from etcdctl_remote.tasks import recovery
 from etcdctl_remote.values.secret import Login, Secret
 from tests.cluster.follow_advice import READ_ONLY_TASKS, TASKS

@@ -10,8 +10,8 @@ from pathlib import Path
 from etcdctl_remote.desired.host import schedule
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.session.user_interface import UserInterface
+from etcdctl_remote.features.backups.fetch_from_host import HostCopy, local_snapshot
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.operations.backups.fetch_from_host import HostCopy, local_snapshot
 from etcdctl_remote.remote.fleet import Fleet
 
 from .fake_hosts import LocalHost, ReplaySession, cluster_spec

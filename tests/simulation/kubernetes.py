@@ -24,12 +24,12 @@ from etcdctl_remote.backups.listing import store_manifest
 from etcdctl_remote.backups.raw_database import append_checksum
 from etcdctl_remote.etcd_api.protobuf import message
 from etcdctl_remote.etcd_files.bbolt_writer import write_database
+from etcdctl_remote.features.auth import admin
+from etcdctl_remote.features.backups.fetch import FetchedBackup
+from etcdctl_remote.features.recovery.key_source import KeyRequest
+from etcdctl_remote.features.recovery.restore_keys import restore_keys
 from etcdctl_remote.observed.data.keys import Selection, to_base64
 from etcdctl_remote.observed.kubernetes.places import NamespaceKeys
-from etcdctl_remote.operations.auth import admin
-from etcdctl_remote.operations.backups.fetch import FetchedBackup
-from etcdctl_remote.operations.recovery.key_source import KeyRequest
-from etcdctl_remote.operations.recovery.restore_keys import restore_keys
 from etcdctl_remote.plan.step import ignore_progress
 from etcdctl_remote.plan.steps.keys import WriteKeys
 from tests.simulation.cluster import ClusterWorld, Crash

@@ -16,16 +16,15 @@ from etcdctl_remote.engine.installation.choice import installation_of
 from etcdctl_remote.engine.rollout import apply
 from etcdctl_remote.engine.session.records import Records
 from etcdctl_remote.engine.session.task_policy import rebuild_policy, upkeep_policy
-from etcdctl_remote.observed.host.change_record import HostRecord
-from etcdctl_remote.operations.backups import copy_survey, drill, newer_advice, newer_data
-from etcdctl_remote.operations.backups.fetch import FetchedBackup
-from etcdctl_remote.operations.connect.parts import run_with_parts
-from etcdctl_remote.operations.deploy import empty_members, never_ran, start_refusals
-from etcdctl_remote.operations.deploy.restart import restart
-from etcdctl_remote.operations.deploy.start_stop import start
-from etcdctl_remote.operations.members import readdress_rebuild
-from etcdctl_remote.operations.patroni import old_keys
-from etcdctl_remote.operations.recovery import (
+from etcdctl_remote.features.backups import copy_survey, drill, newer_advice, newer_data
+from etcdctl_remote.features.backups.fetch import FetchedBackup
+from etcdctl_remote.features.connect.parts import run_with_parts
+from etcdctl_remote.features.deploy import empty_members, never_ran, start_refusals
+from etcdctl_remote.features.deploy.restart import restart
+from etcdctl_remote.features.deploy.start_stop import start
+from etcdctl_remote.features.members import readdress_rebuild
+from etcdctl_remote.features.patroni import old_keys
+from etcdctl_remote.features.recovery import (
     ending,
     from_survivor,
     rebuild,
@@ -35,6 +34,7 @@ from etcdctl_remote.operations.recovery import (
     undo,
     undo_renames,
 )
+from etcdctl_remote.observed.host.change_record import HostRecord
 from etcdctl_remote.tasks.deploy import START
 from tests.simulation.attached import AttachedWorld, attached_session
 from tests.simulation.builders import FAKE_ARCHIVE

@@ -17,9 +17,9 @@ from etcdctl_remote.engine.rollout import planner
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.session.progress import StageReporter
 from etcdctl_remote.errors import CommandFailed, Refused
+from etcdctl_remote.features.backups.publish import SavedBackup, SnapshotFile, publish
 from etcdctl_remote.observed.member.member_state import Endpoint, Wire
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.operations.backups.publish import SavedBackup, SnapshotFile, publish
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Step
 from etcdctl_remote.plan.steps.release import (
@@ -36,7 +36,7 @@ from tests.simulation.cluster import ClusterWorld, run
 from tests.simulation.deployment import INVENTORY, Deployment
 from tests.simulation.machine import Machine
 from tests.unit.backups.manifests import manifest
-from tests.unit.operations.backups.backup_files import snapshot_bytes, with_checksums
+from tests.unit.features.backups.backup_files import snapshot_bytes, with_checksums
 
 ETCD_LINK = "/usr/local/bin/etcd"
 RELEASE_STEPS = (

@@ -12,10 +12,10 @@ from tests.unit.syntax import find_all, tree_of
 # The modules outside the inventory that may choose by `managed`.
 CHOOSERS = {
     "observed/diagnosis/remedies.py",
-    "operations/connect/parts.py",
+    "features/connect/parts.py",
     "engine/installation/choice.py",
-    "operations/members/remove.py",
-    "operations/status/may.py",
+    "features/members/remove.py",
+    "features/status/may.py",
     "tasks/adoption.py",
     "tasks/runner/checked_session.py",
 }

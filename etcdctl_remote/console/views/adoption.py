@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ...operations.adoption.write_inventory import FoundCluster
+from ...features.adoption.write_inventory import FoundCluster
 from ..terminal.tables import Cell, Table
 
 

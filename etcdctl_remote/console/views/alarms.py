@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ...operations.status.alarms import Alarms
+from ...features.status.alarms import Alarms
 from ..terminal.tables import Cell, Table
 
 HEADINGS = ("NODE", "MEMBER ID", "ALARM", "WHAT TO DO")

@@ -10,7 +10,7 @@ from ...desired import client_config
 from ...desired.client_config import TlsFiles
 from ...desired.inventory.model import ClusterSpec, NodeSpec, url
 from ...desired.layout import certificate_flags
-from ...operations.certificates.issue import Issuance
+from ...features.certificates.issue import Issuance
 from ...pki.clients.applications import stem
 from ...pki.clients.bundle import CA
 from ...pki.clients.issued import Issued

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from ...desired.inventory.model import ClusterSpec
-from ...operations.certificates.application_files import OPERATOR
-from ...operations.certificates.issue import Issuance
+from ...features.certificates.application_files import OPERATOR
+from ...features.certificates.issue import Issuance
 from ...pki.outgoing_csr import describe_subject
 from .application_config import etcdctl, kubeadm, sections
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ...desired.inventory.model import NodeSpec
 from ...desired.inventory.ssh_target import SshTarget
-from ...operations.attach.attach import AttachResult
+from ...features.attach.attach import AttachResult
 from ..terminal.tables import Cell, Table
 
 

@@ -13,9 +13,9 @@ from datetime import datetime
 from ...backups.manifest import Manifest
 from ...backups.marks import BackupMark, marks_of
 from ...backups.retention import ALWAYS, GIVEN_UP, Decision
+from ...features.backups.list import Listings, StoreListing
+from ...features.backups.prune import PruneResult
 from ...local.installed import page
-from ...operations.backups.list import Listings, StoreListing
-from ...operations.backups.prune import PruneResult
 from ...values.quantities import age, pluralize, size
 from ..terminal.style import Paint
 from ..terminal.tables import Cell, Table

@@ -6,9 +6,9 @@ import json
 
 from ...backups.agreement import Agreement, Confirmation
 from ...backups.manifest import Manifest
-from ...operations.backups.drill import describe
-from ...operations.backups.publish import SavedBackup
-from ...operations.backups.verify import Verification, VerifyResult
+from ...features.backups.drill import describe
+from ...features.backups.publish import SavedBackup
+from ...features.backups.verify import Verification, VerifyResult
 from ...values.codes import code_of
 from ...values.quantities import seconds, size
 from ..terminal.tables import Cell, Table

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from ...features.applications.check_host import HostReport
+from ...features.applications.members import MemberDemands
+from ...features.applications.needs import ClientNeeds
 from ...observed.connectivity.client_port import Api
 from ...observed.connectivity.tls_rules import name_cas, quote_subject
 from ...observed.diagnosis.finding import Layer
 from ...observed.host.findings import Finding, Grade, document
-from ...operations.applications.check_host import HostReport
-from ...operations.applications.members import MemberDemands
-from ...operations.applications.needs import ClientNeeds
 from ...values.quantities import join_words
 from ..terminal.clean import one_line
 from ..terminal.commands import Commands

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...operations.compare.comparison import Comparison, advise
+from ...features.compare.comparison import Comparison, advise
 from ...values import untrusted
 from ..terminal.tables import Cell, Table
 

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
-from ...operations.diagnose.diagnose import SAMPLE_SECONDS, Findings
-from ...operations.diagnose.rules import RULES
+from ...features.diagnose.diagnose import SAMPLE_SECONDS, Findings
+from ...features.diagnose.rules import RULES
 from ...values.quantities import age, seconds
 from ..terminal.clean import one_line
 from ..terminal.style import Paint

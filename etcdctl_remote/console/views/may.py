@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from ...features.status.may import GateAnswer
 from ...observed.health import MemberView
-from ...operations.status.may import GateAnswer
 from ...values.codes import code_of
 from ..terminal.tables import Cell, Table
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ...operations.status.members import MemberRow, Members
+from ...features.status.members import MemberRow, Members
 from ...values.codes import code_of
 from ..terminal.tables import Cell, Table
 

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from ...features.status.overview import Summary
 from ...observed.report import Status
-from ...operations.status.overview import Summary
 from ...values.quantities import age
 from ..terminal.clean import one_line
 from ..terminal.lines import cell_width, wrap_line

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from datetime import datetime
 
 from ...backups.on_nodes import OnNode
-from ...operations.backups.schedule import LATE_AFTER_INTERVALS, ScheduleReport, describe
+from ...features.backups.schedule import LATE_AFTER_INTERVALS, ScheduleReport, describe
 from ...values.quantities import age, size
 from ..terminal.tables import Cell, Table
 

@@ -9,9 +9,9 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from ...engine.rollout.canary import PREFIX
+from ...features.status.usage import Share, Usage
 from ...observed.data.wal_size import advise_shrinking
 from ...observed.diagnosis.remedies import OURS, Remedy, Wording
-from ...operations.status.usage import Share, Usage
 from ...values import untrusted
 from ...values.quantities import size
 from ..terminal.style import Paint

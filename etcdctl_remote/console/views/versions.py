@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...desired.etcd import versions
-from ...operations.status.versions import Versions
+from ...features.status.versions import Versions
 from ...releases.newer_patches import PublishedPatches
 from ..terminal.tables import Cell, Table
 

@@ -12,8 +12,8 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 
-from ...operations.watch.timeline import GRAPH_POINTS, SECONDS_PER_POINT, MemberNow
-from ...operations.watch.watch import Watch
+from ...features.watch.timeline import GRAPH_POINTS, SECONDS_PER_POINT, MemberNow
+from ...features.watch.watch import Watch
 from ...values.quantities import age, size
 from ..terminal.clean import one_line
 from ..terminal.lines import clip_line, wrap_line

@@ -3,7 +3,7 @@
 Debian's package starts etcd when it is installed. etcd reads `initial-cluster` only without data, so it stays alone.
 
 The advice never claims that the data has no keys, because etcd counts only those of the v3 API. Only
-`operations/reinstall/contents.py` can prove that.
+`features/reinstall/contents.py` can prove that.
 """
 
 from __future__ import annotations

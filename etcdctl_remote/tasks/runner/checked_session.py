@@ -20,10 +20,10 @@ from ...engine.session.session import Session
 from ...engine.session.task_policy import Mode, StoreUse, TaskPolicy
 from ...engine.session.user_interface import UserInterface
 from ...errors import Problem, Refused
+from ...features.connect.ownership_checks import refuse_foreign_hosts
+from ...features.unfinished.at_end import report_unfinished_after
 from ...local.background import start_in_background
 from ...observed.member.answers import MemberConnections
-from ...operations.connect.ownership_checks import refuse_foreign_hosts
-from ...operations.unfinished.at_end import report_unfinished_after
 from ...remote.fleet import Fleet
 
 
@@ -39,7 +39,7 @@ def prepare_session(session: Session, path: Path, policy: TaskPolicy) -> Iterato
         try:
             ready = stack.enter_context(prepare(session, policy))
         except Problem:
-            from ...operations.unfinished.in_store import report_from_store
+            from ...features.unfinished.in_store import report_from_store
 
             if cluster.managed:  # without a session, only the store can tell of an unfinished CA replacement
                 report_from_store(cluster, session.ui)
@@ -74,7 +74,7 @@ def _prepare_managed(session: Session, policy: TaskPolicy) -> Iterator[Session]:
     ui = session.ui
     is_change = policy.mode == "change"
     if session.unreachable and policy.needs_all_hosts:
-        from ...operations.connect import unreachable_hosts
+        from ...features.connect import unreachable_hosts
 
         raise unreachable_hosts.explain_unreachable(session)
     _keep_secrets_out_of_git(session, policy)
@@ -95,8 +95,8 @@ def _prepare_managed(session: Session, policy: TaskPolicy) -> Iterator[Session]:
         session = _check_addresses_and_store(session, policy, get_records)
         if is_change and session.journal:
             from ...engine.rollout.restore_state import read_restore_note_at_login
-            from ...operations.connect.takeover import with_rebuild_parts
-            from ...operations.team.recorder import Recorder
+            from ...features.connect.takeover import with_rebuild_parts
+            from ...features.team.recorder import Recorder
 
             # If the hosts' note shows an unfinished restore, the task may take on its remaining steps.
             full_policy = with_rebuild_parts(session, policy, read_restore_note_at_login(session))
@@ -111,11 +111,11 @@ def _check_addresses_and_store(
     session: Session, policy: TaskPolicy, get_records: Callable[[], Records]
 ) -> Session:
     if any(node.interface or node.dns_name for node in session.cluster.nodes):  # addresses to look up
-        from ...operations.connect.addresses import with_addresses
+        from ...features.connect.addresses import with_addresses
 
         session = with_addresses(session, policy)
     if policy.store is not StoreUse.UNCHECKED:
-        from ...operations.team.store_check import check_store, read_records
+        from ...features.team.store_check import check_store, read_records
 
         records = read_records(session, policy) if policy.mode == "change" else get_records()
         session = check_store(session, policy, records)
@@ -124,7 +124,7 @@ def _check_addresses_and_store(
 
 def _keep_secrets_out_of_git(session: Session, policy: TaskPolicy) -> None:
     if policy.mode != "read":
-        from ...operations.connect import git_secrets
+        from ...features.connect import git_secrets
 
         git_secrets.guard(session.cluster, session.ui)
 
@@ -139,11 +139,11 @@ def _start_reading_records(session: Session, policy: TaskPolicy) -> Callable[[],
     catches_up = session.cluster.pki.shared and policy.store is not StoreUse.REPLACES
     if not catches_up and (policy.mode == "change" or policy.store is StoreUse.UNCHECKED):
         return Records  # calling the class gives empty records
-    from ...operations.team.store_check import read_records
+    from ...features.team.store_check import read_records
 
     if not catches_up:
         return start_in_background(read_records, session, policy).result
-    from ...operations.team.shared_store import catch_up
+    from ...features.team.shared_store import catch_up
 
     records = read_records(session, policy)
     catch_up(session, policy, records)

@@ -30,7 +30,7 @@ def _prepare_session() -> Callable[[Session, Path, TaskPolicy], AbstractContextM
 
 @Deferred
 def _is_converged() -> Callable[[Session], bool]:
-    from ...operations.connect.silent_plan import is_converged
+    from ...features.connect.silent_plan import is_converged
 
     return is_converged
 
@@ -126,8 +126,8 @@ def open_offline(
     path: Path, task: str, arguments: Mapping[str, object], ui: UserInterface
 ) -> Iterator[tuple[ClusterSpec, Keyring]]:
     """Open the journal and the keyring for work on the certificate store. Contacts no host."""
-    from ...operations.connect import git_secrets
-    from ...operations.unfinished.in_store import report_from_store
+    from ...features.connect import git_secrets
+    from ...features.unfinished.in_store import report_from_store
 
     with open_journal(path, task, arguments, ui) as (cluster, _):
         if not arguments.get("dry_run"):
@@ -152,7 +152,7 @@ def changing_store(
             try:
                 session = stack.enter_context(open_session(path, policy, ui=ui, arguments=arguments))
             except Unreachable as problem:  # go on locally, and report that the change is not shared
-                from ...operations.team.shared_store import not_shared
+                from ...features.team.shared_store import not_shared
 
                 ui.work_left.append(not_shared(problem.what))
         if session:

@@ -20,7 +20,7 @@ from etcdctl_remote.backups.open import open_backup_store
 from etcdctl_remote.backups.provenance import Provenance
 from etcdctl_remote.backups.versioned_buckets import hidden_backups
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.operations.backups.copies import find_latest, find_named
+from etcdctl_remote.features.backups.copies import find_latest, find_named
 from tests.contract.object_stores import KEYS, moto
 from tests.contract.s3_server import LOCKED
 from tests.unit import program

@@ -12,7 +12,7 @@ import pytest
 import yaml
 
 from etcdctl_remote.desired.monitoring.alerts import ALERTS
-from etcdctl_remote.operations.status.monitoring import write
+from etcdctl_remote.features.status.monitoring import write
 from tests.cluster.prometheus import promtool
 from tests.unit.desired.inventories import parse_inventory
 

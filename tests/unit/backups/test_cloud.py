@@ -89,7 +89,7 @@ def test_missing_library_gives_the_install_command(library: str, monkeypatch: py
 
 
 def test_botocore_is_not_loaded_without_a_bucket() -> None:
-    code = "import sys, etcdctl_remote.operations.backups.list; sys.exit('botocore' in sys.modules)"
+    code = "import sys, etcdctl_remote.features.backups.list; sys.exit('botocore' in sys.modules)"
     subprocess.run([sys.executable, "-c", code], check=True)
 
 

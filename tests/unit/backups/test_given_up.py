@@ -13,8 +13,8 @@ from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.retention import GIVEN_UP, decide_retention
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views.backup_list import BackupsView, document
-from etcdctl_remote.operations.backups.list import read_listings
-from tests.unit.operations.backups.retention_specs import KEEP_ONE, retention_spec
+from etcdctl_remote.features.backups.list import read_listings
+from tests.unit.features.backups.retention_specs import KEEP_ONE, retention_spec
 
 from .manifests import NOW, backup_with_keys, store
 

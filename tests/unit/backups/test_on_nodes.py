@@ -24,7 +24,7 @@ from etcdctl_remote.backups.on_nodes import OnNode, parse, read_node_schedule
 from etcdctl_remote.desired.host import schedule
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.operations.backups.schedule import ScheduleReport, newest_backup_time, show
+from etcdctl_remote.features.backups.schedule import ScheduleReport, newest_backup_time, show
 from tests.shells import runs
 from tests.simulation.fake_hosts import CannedHost, LocalHost, cluster_spec, command_result, fake_session
 

@@ -17,7 +17,7 @@ import pytest
 from etcdctl_remote.backups import packed
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.errors import Failed, Refused
-from etcdctl_remote.operations.backups.fetch import Fetcher
+from etcdctl_remote.features.backups.fetch import Fetcher
 from tests.simulation.fake_hosts import cluster_spec
 from tests.unit.observed.bolt import database
 

@@ -37,6 +37,23 @@ from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
 from etcdctl_remote.engine.installation.discovery.locate import Located
+from etcdctl_remote.features.adoption.write_inventory import FoundCluster
+from etcdctl_remote.features.attach.attach import AttachResult
+from etcdctl_remote.features.backups.list import Listings, StoreListing
+from etcdctl_remote.features.backups.schedule import ScheduleReport
+from etcdctl_remote.features.backups.verify import Verification, VerifyResult
+from etcdctl_remote.features.compare.comparison import Comparison
+from etcdctl_remote.features.diagnose.diagnose import Findings
+from etcdctl_remote.features.diagnose.evidence import Evidence
+from etcdctl_remote.features.diagnose.timeline import Moment
+from etcdctl_remote.features.status.alarms import Alarms
+from etcdctl_remote.features.status.may import GateAnswer
+from etcdctl_remote.features.status.members import MemberRow, Members
+from etcdctl_remote.features.status.overview import Summary
+from etcdctl_remote.features.status.usage import Share, Usage, tree
+from etcdctl_remote.features.status.versions import NodeVersion, Versions
+from etcdctl_remote.features.watch.timeline import Counters, MemberReading
+from etcdctl_remote.features.watch.watch import Watch
 from etcdctl_remote.observed.certificates.report_model import CertReport, Flaw, Row, Validity
 from etcdctl_remote.observed.data.copies import CopyKind, DataCopy, rank
 from etcdctl_remote.observed.diagnosis.finding import Layer, seen_findings
@@ -46,23 +63,6 @@ from etcdctl_remote.observed.member.alarms import Alarm
 from etcdctl_remote.observed.member.member_state import Endpoint
 from etcdctl_remote.observed.report import Status
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.operations.adoption.write_inventory import FoundCluster
-from etcdctl_remote.operations.attach.attach import AttachResult
-from etcdctl_remote.operations.backups.list import Listings, StoreListing
-from etcdctl_remote.operations.backups.schedule import ScheduleReport
-from etcdctl_remote.operations.backups.verify import Verification, VerifyResult
-from etcdctl_remote.operations.compare.comparison import Comparison
-from etcdctl_remote.operations.diagnose.diagnose import Findings
-from etcdctl_remote.operations.diagnose.evidence import Evidence
-from etcdctl_remote.operations.diagnose.timeline import Moment
-from etcdctl_remote.operations.status.alarms import Alarms
-from etcdctl_remote.operations.status.may import GateAnswer
-from etcdctl_remote.operations.status.members import MemberRow, Members
-from etcdctl_remote.operations.status.overview import Summary
-from etcdctl_remote.operations.status.usage import Share, Usage, tree
-from etcdctl_remote.operations.status.versions import NodeVersion, Versions
-from etcdctl_remote.operations.watch.timeline import Counters, MemberReading
-from etcdctl_remote.operations.watch.watch import Watch
 from etcdctl_remote.pki.inspect import read_leaf
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.plan.quorum_gate import Act, Verdict
@@ -72,8 +72,8 @@ from etcdctl_remote.releases.newer_patches import PublishedPatches
 from etcdctl_remote.remote.runners import KUBEADM_MANIFEST, StaticPod
 from etcdctl_remote.values.codes import Coded
 from tests.unit.backups.manifests import NOW, manifest
+from tests.unit.features.adoption.installations import installation
 from tests.unit.observed.certificates.certificate_states import generation
-from tests.unit.operations.adoption.installations import installation
 
 WIDTH = 80
 ID = 0x81F4F76F13DBA16D

@@ -134,9 +134,9 @@ def test_only_known_places_run_a_step_without_a_plan():
     assert files_with(r"\.run\([^\n]*\bignore_progress\)") == {
         "engine/rollout/pending_change.py",
         "engine/rollout/trials/new_settings.py",
-        "operations/backups/without_quorum.py",
-        "operations/recovery/ending.py",
-        "operations/status/may.py",
+        "features/backups/without_quorum.py",
+        "features/recovery/ending.py",
+        "features/status/may.py",
     }
 
 

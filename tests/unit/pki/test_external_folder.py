@@ -16,7 +16,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.operations.certificates.issue import issue
+from etcdctl_remote.features.certificates.issue import issue
 from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.profiles import Kind

@@ -16,7 +16,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, PkiSpec
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.operations.certificates.init import Imports, InitResult, certs_init
+from etcdctl_remote.features.certificates.init import Imports, InitResult, certs_init
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.importing import Use, read_candidate
 from etcdctl_remote.pki.keyring import Passphrase

@@ -20,7 +20,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import CaKeySpec, ClusterSpec, PkiSpec
 from etcdctl_remote.errors import UsageError
-from etcdctl_remote.operations.certificates.init import Imports, certs_init
+from etcdctl_remote.features.certificates.init import Imports, certs_init
 from etcdctl_remote.pki import keyring
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.keyring import Keyring, Passphrase, by_passphrase, decrypt, encrypt

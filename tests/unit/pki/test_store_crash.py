@@ -17,7 +17,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PkiSpec, Version
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.operations.certificates.issue import issue
+from etcdctl_remote.features.certificates.issue import issue
 from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.clients.issued import entry_files, read_register
 from etcdctl_remote.pki.store import Store

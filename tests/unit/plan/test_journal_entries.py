@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.engine.session.user_interface import UserInterface
-from etcdctl_remote.operations.upkeep import defrag_time, revision_times
+from etcdctl_remote.features.upkeep import defrag_time, revision_times
 from etcdctl_remote.plan import journal_entries as module
 from etcdctl_remote.plan.journal_entries import Entry, entries, journal_path, read_backwards, recorded_backups
 from tests.simulation.fake_hosts import cluster_spec, fake_session

@@ -10,7 +10,7 @@ from itertools import count
 import pytest
 
 from etcdctl_remote.etcd_files.wal_entries import MemberLog
-from etcdctl_remote.operations.backups.damaged_members import has_every_write
+from etcdctl_remote.features.backups.damaged_members import has_every_write
 from etcdctl_remote.salvage.findings import examine
 from tests.simulation.member_files import ADD, REMOVE, MemberData, change_member, publish, revoke_lease
 from tests.unit.observed.wal_records import ENTRY, Log, message

@@ -15,7 +15,7 @@ from etcdctl_remote.etcd_files.bbolt import Malformed
 from etcdctl_remote.etcd_files.bbolt_writer import write_database
 from etcdctl_remote.etcd_files.database_check import check_state
 from etcdctl_remote.etcd_files.wal_entries import MemberLog
-from etcdctl_remote.operations.recovery.salvage_copy import CopyRequest, salvage_copy
+from etcdctl_remote.features.recovery.salvage_copy import CopyRequest, salvage_copy
 
 CONSISTENT_INDEX = 9
 

@@ -15,10 +15,10 @@ import pytest
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed
+from etcdctl_remote.features.diagnose.evidence import Samples
 from etcdctl_remote.observed.data import wal_size
 from etcdctl_remote.observed.member import log_events
 from etcdctl_remote.observed.member.log_events import EventKind
-from etcdctl_remote.operations.diagnose.evidence import Samples
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.values.untrusted import unpack_text
 from tests.shells import runs

@@ -10,7 +10,7 @@ import os
 
 import pytest
 
-from etcdctl_remote.operations.backups.host_copies import parse_folders
+from etcdctl_remote.features.backups.host_copies import parse_folders
 from tests.shells import runs
 
 DATE = "20270101T000000"

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import pytest
 
+from etcdctl_remote.features.upkeep.reboot import own_boot
 from etcdctl_remote.observed.host.boot import read_boot
-from etcdctl_remote.operations.upkeep.reboot import own_boot
 from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
 

@@ -8,8 +8,8 @@ import subprocess
 import pytest
 
 from etcdctl_remote import scripts
+from etcdctl_remote.features.status.stop_signals import parse_kubelet
 from etcdctl_remote.observed.diagnosis.stop_signals import Kubelet
-from etcdctl_remote.operations.status.stop_signals import parse_kubelet
 from tests.shells import runs, sh
 
 

@@ -47,7 +47,7 @@ def test_operation_is_loaded_during_the_logins_and_not_before(task, operation, t
     process = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
     before, after = map(set, json.loads(process.stdout))
     loaded_meanwhile = after - before
-    assert f"etcdctl_remote.operations.{operation}" in loaded_meanwhile
+    assert f"etcdctl_remote.features.{operation}" in loaded_meanwhile
     assert "etcdctl_remote.engine.session.session" in loaded_meanwhile
     # Tasks that only read load neither the templates nor gRPC.
     if operation.startswith("status."):

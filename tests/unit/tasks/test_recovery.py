@@ -20,11 +20,11 @@ from etcdctl_remote.backups.manifest import pki_of
 from etcdctl_remote.backups.provenance import sign_manifest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
-from etcdctl_remote.operations.backups.save import seal_pki
+from etcdctl_remote.features.backups.save import seal_pki
 from etcdctl_remote.pki.store import Store
 from tests import exit_codes
 from tests.unit.backups.manifests import NOW, manifest
-from tests.unit.operations.backups.backup_files import put_backup, with_checksums
+from tests.unit.features.backups.backup_files import put_backup, with_checksums
 from tests.unit.program import run
 
 # Nobody listens on this port. So `127.0.0.1` in an error shows that the task went on to the host.

@@ -16,7 +16,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from etcdctl_remote.engine.session.consent import Consent
-from etcdctl_remote.operations.certificates.replace_ca import CaRequest
+from etcdctl_remote.features.certificates.replace_ca import CaRequest
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.rotation import BOTH
@@ -67,9 +67,9 @@ def recorder(monkeypatch: pytest.MonkeyPatch) -> Recorder:
         yield fake_session()
 
     monkeypatch.setattr("etcdctl_remote.tasks.runner.open_session.open_session", open_session)
-    monkeypatch.setattr("etcdctl_remote.operations.certificates.rotate.rotate", recorder.rotate)
-    monkeypatch.setattr("etcdctl_remote.operations.certificates.roll_back.roll_back", recorder.roll_back)
-    monkeypatch.setattr("etcdctl_remote.operations.certificates.replace_ca.replace_ca", recorder.replace_ca)
+    monkeypatch.setattr("etcdctl_remote.features.certificates.rotate.rotate", recorder.rotate)
+    monkeypatch.setattr("etcdctl_remote.features.certificates.roll_back.roll_back", recorder.roll_back)
+    monkeypatch.setattr("etcdctl_remote.features.certificates.replace_ca.replace_ca", recorder.replace_ca)
     return recorder
 
 

@@ -12,7 +12,7 @@ import pytest
 
 from etcdctl_remote.backups.agreement import Agreement, Confirmation
 from etcdctl_remote.console.views.backup_results import saved_text
-from etcdctl_remote.operations.backups.publish import SavedBackup
+from etcdctl_remote.features.backups.publish import SavedBackup
 from tests.unit.backups.manifests import manifest
 
 

@@ -11,7 +11,7 @@ from rich.cells import cell_len
 
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views.usage import UsageView
-from etcdctl_remote.operations.status.usage import Share, Usage
+from etcdctl_remote.features.status.usage import Share, Usage
 from etcdctl_remote.values import untrusted
 
 LONG_KUBERNETES_KEY = (

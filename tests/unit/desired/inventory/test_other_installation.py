@@ -15,7 +15,7 @@ import pytest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.init import SshFlags
 from etcdctl_remote.desired.inventory.other_installation import advise_both_ways
-from etcdctl_remote.operations.adoption.write_inventory import LookRequest, parse_named_hosts
+from etcdctl_remote.features.adoption.write_inventory import LookRequest, parse_named_hosts
 from tests.unit.program import run
 
 ATTACHED = """\

@@ -12,8 +12,8 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.operations.releases import put_back
-from etcdctl_remote.operations.releases.release_change import ReleaseChange
+from etcdctl_remote.features.releases import put_back
+from etcdctl_remote.features.releases.release_change import ReleaseChange
 from etcdctl_remote.plan.permit import limit_risks, permit, risks
 from etcdctl_remote.plan.quorum_gate import Act, Intent, Risk
 from etcdctl_remote.plan.step import Plan, Stage

@@ -18,8 +18,8 @@ import pytest
 
 from etcdctl_remote.engine.rollout.planner import plan
 from etcdctl_remote.errors import Refused
+from etcdctl_remote.features.deploy.start_stop import plan_start
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.plan import conditions
 from etcdctl_remote.plan.permit import permit
 from etcdctl_remote.plan.quorum_gate import Act, Intent

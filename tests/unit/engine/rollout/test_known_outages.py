@@ -31,10 +31,10 @@ import pytest
 
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Problem, Refused
+from etcdctl_remote.features.members import add as add_node
+from etcdctl_remote.features.members import promote
+from etcdctl_remote.features.members import remove as remove_node
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.operations.members import add as add_node
-from etcdctl_remote.operations.members import promote
-from etcdctl_remote.operations.members import remove as remove_node
 from etcdctl_remote.plan import execute
 from etcdctl_remote.plan import permit as permits
 from etcdctl_remote.plan.permit import permit
@@ -46,8 +46,8 @@ from etcdctl_remote.remote.host import Command, Result
 from tests.simulation.builders import desired_cluster
 from tests.simulation.cluster import run
 from tests.simulation.membership import MemberEntry, MembershipWorld, membership_world
-from tests.unit.operations.members.removal_plans import leaving_member
-from tests.unit.operations.plan_steps import plan_restart
+from tests.unit.features.members.removal_plans import leaving_member
+from tests.unit.features.plan_steps import plan_restart
 
 
 def leaderless_steps(world: MembershipWorld) -> Sequence[str]:

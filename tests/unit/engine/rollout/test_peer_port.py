@@ -20,7 +20,7 @@ from tests.simulation.builders import desired_cluster
 from tests.simulation.cluster import Crash, run
 from tests.simulation.kills import killed_runs
 from tests.simulation.membership import MembershipWorld, membership_world
-from tests.unit.operations.plan_steps import moves_and_restarts
+from tests.unit.features.plan_steps import moves_and_restarts
 
 
 def cluster_with_new_ports(tmp_path: Path, size: int, **ports: int) -> tuple[DesiredState, MembershipWorld]:

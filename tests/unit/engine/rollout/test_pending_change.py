@@ -21,12 +21,12 @@ from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Failed, Refused, UsageError
-from etcdctl_remote.operations.deploy import destroy
-from etcdctl_remote.operations.deploy.deploy import deploy
-from etcdctl_remote.operations.members.remove import remove_node
-from etcdctl_remote.operations.members.replace import replace_node
-from etcdctl_remote.operations.status.members import members
-from etcdctl_remote.operations.status.status import status
+from etcdctl_remote.features.deploy import destroy
+from etcdctl_remote.features.deploy.deploy import deploy
+from etcdctl_remote.features.members.remove import remove_node
+from etcdctl_remote.features.members.replace import replace_node
+from etcdctl_remote.features.status.members import members
+from etcdctl_remote.features.status.status import status
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
@@ -38,8 +38,8 @@ from tests.simulation.execution import FileDeletingHost
 from tests.simulation.fake_hosts import CannedHost, fake_session
 from tests.simulation.machine import Machine
 from tests.simulation.membership import MembershipWorld, lose_data, membership_world
-from tests.unit.operations.members.inventories import THREE_NODES
-from tests.unit.operations.members.replacement_plans import plan_replacement, run_and_end_note
+from tests.unit.features.members.inventories import THREE_NODES
+from tests.unit.features.members.replacement_plans import plan_replacement, run_and_end_note
 
 FINISH_REMOVAL = "`remove-node --name n3` has not finished: run it again before you do anything else to n3"
 

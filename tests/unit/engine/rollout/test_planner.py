@@ -32,7 +32,7 @@ from tests.simulation.builders import (
     with_host_fields,
 )
 from tests.simulation.cluster import MARKER, Crash, run
-from tests.unit.operations.plan_steps import restart_order
+from tests.unit.features.plan_steps import restart_order
 
 
 def shuffled_order(seed: int) -> Callable[[Collection[str]], Sequence[str]]:

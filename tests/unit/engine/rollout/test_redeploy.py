@@ -35,7 +35,7 @@ from tests.simulation.builders import (
 )
 from tests.simulation.cluster import MARKER, run
 from tests.simulation.kills import killed_runs
-from tests.unit.operations.plan_steps import restart_order
+from tests.unit.features.plan_steps import restart_order
 
 NEW_SETTINGS = "heartbeat-interval: 200, election-timeout: 2000"  # every member must restart for them
 

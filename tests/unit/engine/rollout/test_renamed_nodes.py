@@ -16,10 +16,10 @@ from etcdctl_remote.engine.rollout import planner
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.errors import Refused
+from etcdctl_remote.features.members.target import find
+from etcdctl_remote.features.status.members import _rows
+from etcdctl_remote.features.status.status import status
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.operations.members.target import find
-from etcdctl_remote.operations.status.members import _rows
-from etcdctl_remote.operations.status.status import status
 from tests.simulation.builders import desired_cluster
 from tests.simulation.fake_hosts import CannedHost, fake_session
 from tests.simulation.membership import membership_world

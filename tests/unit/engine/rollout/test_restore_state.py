@@ -27,17 +27,17 @@ from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.task_policy import REBUILT, ClientUpdate, TaskPolicy, rebuild_policy
 from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.etcd_files.wal import HardState, Tail
+from etcdctl_remote.features.backups.surviving_logs import Survivor
+from etcdctl_remote.features.connect.takeover import with_rebuild_parts
+from etcdctl_remote.features.deploy.deploy import deploy
+from etcdctl_remote.features.deploy.end_restore import refuse_half_swapped, with_restore_ended
+from etcdctl_remote.features.deploy.start_stop import start
+from etcdctl_remote.features.recovery.resume import note_to_continue
+from etcdctl_remote.features.status.status import status
+from etcdctl_remote.features.team import inventory_check
 from etcdctl_remote.observed.host.change_record import Author, HostRecord
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.operations.backups.surviving_logs import Survivor
-from etcdctl_remote.operations.connect.takeover import with_rebuild_parts
-from etcdctl_remote.operations.deploy.deploy import deploy
-from etcdctl_remote.operations.deploy.end_restore import refuse_half_swapped, with_restore_ended
-from etcdctl_remote.operations.deploy.start_stop import start
-from etcdctl_remote.operations.recovery.resume import note_to_continue
-from etcdctl_remote.operations.status.status import status
-from etcdctl_remote.operations.team import inventory_check
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.tasks.deploy import START
 from tests.simulation.builders import with_host

@@ -16,9 +16,9 @@ import pytest
 from etcdctl_remote.engine.rollout import stability
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.user_interface import UserInterface
+from etcdctl_remote.features.status.status import status
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import ClusterState, Data
-from etcdctl_remote.operations.status.status import status
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.builders import deployed_world, desired_cluster
 from tests.simulation.fake_hosts import CannedHost, ReplaySession, cluster_spec, fake_session

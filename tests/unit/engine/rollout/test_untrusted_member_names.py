@@ -22,17 +22,17 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.rollout import membership, restore_state
 from etcdctl_remote.engine.rollout.host_notes import stamp_of
 from etcdctl_remote.errors import Failed, Problem, Refused
+from etcdctl_remote.features.compare import hashes
+from etcdctl_remote.features.connect.interface_addresses import candidates
+from etcdctl_remote.features.members import initial_cluster, readdress_rolling
+from etcdctl_remote.features.members.target import find
+from etcdctl_remote.features.status import logs
+from etcdctl_remote.features.upkeep import compact
 from etcdctl_remote.observed.host.file_state import Marker, PathState
 from etcdctl_remote.observed.host.unit_state import UnitConfig, UnitState
 from etcdctl_remote.observed.member import etcdctl
 from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
-from etcdctl_remote.operations.compare import hashes
-from etcdctl_remote.operations.connect.interface_addresses import candidates
-from etcdctl_remote.operations.members import initial_cluster, readdress_rolling
-from etcdctl_remote.operations.members.target import find
-from etcdctl_remote.operations.status import logs
-from etcdctl_remote.operations.upkeep import compact
 from etcdctl_remote.remote import fence
 from etcdctl_remote.remote.host import Host
 from etcdctl_remote.values import untrusted

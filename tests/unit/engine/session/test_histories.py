@@ -11,9 +11,9 @@ import pytest
 
 from etcdctl_remote.engine.session.histories import find_doubt, find_expulsion
 from etcdctl_remote.engine.session.records import Records
+from etcdctl_remote.features.backups.history import choose_history
 from etcdctl_remote.observed.host.change_record import Author, Entry, HostRecord, Record
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.operations.backups.history import choose_history
 from tests.unit.observed.host_states import cluster_spec, healthy_hosts, member, serving_host, stopped_host
 
 CLUSTER = cluster_spec("n1", "n2", "n3")

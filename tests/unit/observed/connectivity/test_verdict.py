@@ -17,6 +17,7 @@ from itertools import permutations
 import pytest
 
 from etcdctl_remote.engine.session.connectivity import Connectivity
+from etcdctl_remote.features.status import connection_causes
 from etcdctl_remote.observed.basis import UNCONFIRMED
 from etcdctl_remote.observed.connectivity import firewall, wording
 from etcdctl_remote.observed.connectivity.attempt import Reach
@@ -29,7 +30,6 @@ from etcdctl_remote.observed.connectivity.verdict import find_causes
 from etcdctl_remote.observed.diagnosis.log_patterns import Topic
 from etcdctl_remote.observed.diagnosis.next_start import Limit
 from etcdctl_remote.observed.state import Data
-from etcdctl_remote.operations.status import connection_causes
 from etcdctl_remote.remote.runners import Unit
 from tests.unit.observed.host_states import IDS, LIST, NAMES, member
 

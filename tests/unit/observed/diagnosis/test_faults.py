@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdctl_remote.features.status.members import _rows
 from etcdctl_remote.observed.diagnosis.faults import Fault, diagnose
 from etcdctl_remote.observed.report import status
-from etcdctl_remote.operations.status.members import _rows
 from tests.simulation.builders import desired_cluster
 from tests.simulation.membership import MemberEntry, membership_world
 

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import pytest
 
+from etcdctl_remote.features.diagnose.evidence import Evidence, MemberEvidence
+from etcdctl_remote.features.diagnose.rules import causes
 from etcdctl_remote.observed.member import log_events
 from etcdctl_remote.observed.member.log_events import EventKind
-from etcdctl_remote.operations.diagnose.evidence import Evidence, MemberEvidence
-from etcdctl_remote.operations.diagnose.rules import causes
 from tests.simulation.fake_hosts import LocalHost, cluster_spec
 from tests.unit.scripts.programs import Programs
 

@@ -14,8 +14,8 @@ from etcdctl_remote.console.run.plans import PlanView, document
 from etcdctl_remote.console.run.progress import progress
 from etcdctl_remote.console.terminal.ask import TerminalAsker
 from etcdctl_remote.console.terminal.output import Output
-from etcdctl_remote.operations.adoption import take_over
-from etcdctl_remote.operations.deploy.start_stop import plan_stop
+from etcdctl_remote.features.adoption import take_over
+from etcdctl_remote.features.deploy.start_stop import plan_stop
 from etcdctl_remote.plan.events import StageStarted
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.tasks.runner.running import ChangeFlags, consent_on, show_dry_run
@@ -23,7 +23,7 @@ from etcdctl_remote.values.codes import Coded
 from tests.simulation.builders import deployed_world, desired_cluster
 from tests.simulation.rebuilds import new_operator
 from tests.unit.console.streams import Terminal
-from tests.unit.operations.adoption.installations import installation
+from tests.unit.features.adoption.installations import installation
 
 ONE_SCREEN = 24  # lines
 DANGEROUS = Plan("title").with_dangers([Coded("loses-writes", "writes are lost")]).with_notes(["a remark"])

@@ -15,8 +15,8 @@ import pytest
 
 from etcdctl_remote.engine.rollout.planner import plan
 from etcdctl_remote.errors import Refused
+from etcdctl_remote.features.deploy.start_stop import plan_start
 from etcdctl_remote.observed.state import HostState
-from etcdctl_remote.operations.deploy.start_stop import plan_start
 from tests.simulation.builders import deployed_world, desired_cluster, with_host
 from tests.simulation.cluster import ClusterWorld, Machine
 from tests.unit.engine.rollout.refusals import deploy_refusal

@@ -18,15 +18,15 @@ from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.engine.rollout.checks.safety import refuse_unfit_hosts, refuse_unsafe
 from etcdctl_remote.engine.rollout.planner import plan
 from etcdctl_remote.errors import Refused
+from etcdctl_remote.features.members.hosts.ours import OurHosts
+from etcdctl_remote.features.members.replace import refuse
+from etcdctl_remote.features.members.replaced_member import identify
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import HostState
-from etcdctl_remote.operations.members.hosts.ours import OurHosts
-from etcdctl_remote.operations.members.replace import refuse
-from etcdctl_remote.operations.members.replaced_member import identify
 from tests.simulation.builders import deployed_world, desired_cluster, with_host
 from tests.simulation.membership import membership_world
 from tests.unit.engine.rollout.refusals import with_release
-from tests.unit.operations.members.removal_plans import leaving_member
+from tests.unit.features.members.removal_plans import leaving_member
 
 ETCD_LINK = "/usr/local/bin/etcd"
 REGULAR_FILE = PathState("file", 0o755, "root", "root")

@@ -1,0 +1,58 @@
+"""How members that do not serve are ranked among the findings."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdctl_remote.features.diagnose.outages import with_outages
+from etcdctl_remote.features.diagnose.rules import CauseKind, FoundCause, Sign
+from etcdctl_remote.observed.state import ClusterState, HostState
+from tests.unit.observed.host_states import (
+    HANGING_HOST,
+    cluster_spec,
+    healthy_hosts,
+    serving_host,
+    stopped_host,
+)
+
+
+def findings(*causes, **changed_hosts):
+    """Return the code and node of each finding, most urgent first.
+
+    `causes` are the causes of slowness that were found. The hosts n1 to n3 are healthy, except those in `changed_hosts`.
+    """
+    hosts = {**healthy_hosts(), **changed_hosts}
+    return [
+        (each.rule.code, each.node)
+        for each in with_outages(cluster_spec(*hosts), ClusterState(hosts), causes)
+    ]
+
+
+def test_outage_comes_first_and_a_symptom_after_what_may_explain_it():
+    """n2 is down. n3 hangs, which its slow disk may explain. The pause of n1 is over, so it comes last."""
+    ongoing = FoundCause(CauseKind("slow-disk", title=""), "n3", Sign(numbers="", help=""))
+    # A cause whose sign has a time has ended.
+    ended = FoundCause(CauseKind("paused", title=""), "n1", Sign(numbers="", help="", ended_at=5.0))
+    assert findings(ongoing, ended, n2=stopped_host("n2"), n3=HANGING_HOST) == [
+        ("stopped", "n2"),
+        ("slow-disk", "n3"),
+        ("no-response", "n3"),
+        ("paused", "n1"),
+    ]
+
+
+def test_node_that_has_not_joined_yet_is_no_finding():
+    assert findings(n4=HostState("n4")) == []
+
+
+def test_member_between_two_crashes_is_found_but_old_crashes_are_not():
+    """`age` is the number of seconds for which the current process has run."""
+    host = serving_host("n3")
+    assert findings(n3=replace(host, unit=replace(host.unit, crashes=4, age=2))) == [("crashing", "n3")]
+    assert findings(n3=replace(host, unit=replace(host.unit, crashes=4, age=900))) == []
+
+
+def test_alarm_is_a_finding():
+    host = serving_host("n3")
+    endpoint = replace(host.endpoint, errors=(f"memberID:{host.member_id} alarm:NOSPACE ",))
+    assert findings(n3=replace(host, endpoint=endpoint)) == [("alarm", "n3")]

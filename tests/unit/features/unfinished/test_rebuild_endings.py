@@ -1,0 +1,365 @@
+"""Whichever advised command the operator runs, a killed rebuild ends either finished or undone.
+
+A *rebuild* is a restore, a recovery, an undo or a change of all addresses. From each kill point, `assert_ends_well` follows
+every advice of `status`. The cluster must then be as it was before the command, or as after an uninterrupted run.
+The backups are older than `auth: true`, or than the clients' passwords. So a test fails if a rebuild skips its last steps,
+which turn auth on and give the clients access again.
+
+`terminal.run` runs a command line on simulated hosts, and `terminal.must` also requires its success. A kill point, or
+moment, is the saved state of a run that was killed there; `terminal.return_to` loads it.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+
+import pytest
+
+from etcdctl_remote.console.terminal.ask import TerminalAsker
+from etcdctl_remote.desired.host.identity import cluster_id, member_id
+from etcdctl_remote.features.backups.fetch import FetchedBackup
+from etcdctl_remote.features.clients.deliver import GRANT, UNREAD_USERS
+from etcdctl_remote.features.recovery import restore as restore_module
+from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.tasks import recovery
+from tests import exit_codes
+from tests.simulation.absences import assert_ends_well_without
+from tests.simulation.accounts import accounts_in
+from tests.simulation.addresses import AddressWorld
+from tests.simulation.endings import (
+    UNDO,
+    Rebuild,
+    commands_in,
+    deployed_site,
+    take_simulated_backups,
+)
+from tests.simulation.membership import CHANGES, MemberEntry, MembershipWorld
+from tests.simulation.site import SiteWorld
+from tests.unit.backups.manifests import manifest
+
+
+@dataclass
+class RebuildWorld(SiteWorld, MembershipWorld, AddressWorld):
+    """A simulated cluster with clients, whose data, addresses and members can change. A *token* names one cluster's data."""
+
+    served_as: dict[str, int] = field(default_factory=dict)
+    """The ID of each cluster that has served, by its token. New addresses do not change it."""
+
+    def cluster_id(self, token):
+        derived = cluster_id([member_id([machine.peer], token) for machine in self.machines.values()])
+        return self.served_as.get(token, derived)
+
+    def settle(self):
+        """Elect a leader as usual, and remember the ID under which its cluster serves."""
+        super().settle()
+        if leader := self.machines.get(self.leader):
+            token = leader.token or leader.flag("initial-cluster-token")
+            self.served_as[token] = self.cluster_id(token)
+
+    def list_founders(self):
+        """Fill `roster`, the member list, from the cluster that serves. It stays empty until a step changes members."""
+        token = self.machines[self.leader].token
+        for name, machine in self.machines.items():
+            founder_id = member_id([machine.peer], token or machine.flag("initial-cluster-token"))
+            self.roster[founder_id] = MemberEntry(founder_id, name, machine.peer)
+            self.ids_that_had_data.add(founder_id)
+            if machine.token == token:
+                self.member_id_on[name] = founder_id
+        self.cluster = cluster_id(list(self.roster))
+
+    def _do(self, step):
+        if isinstance(step, CHANGES) and not self.roster:  # `CHANGES`: the steps that change members
+            self.list_founders()
+        super()._do(step)
+
+    def _begin(self, machine):
+        """Let an empty member join. It gets the leader's data, and so its token."""
+        super()._begin(machine)
+        machine.token = self.machines[self.leader].token
+
+    def logs(self, state):
+        """Return the members' raft logs, each with the ID of the cluster that its data belongs to."""
+        logs = {}
+        for name, log in super().logs(state).items():
+            token, _ = self.data_at(name, state.hosts[name].installed.data)
+            token = token or self.machines[name].flag("initial-cluster-token")
+            logs[name] = replace(log, tail=replace(log.tail, cluster=self.cluster_id(token)))
+        return logs
+
+
+@pytest.fixture
+def terminal(tmp_path, monkeypatch):
+    terminal = deployed_site(RebuildWorld, tmp_path, monkeypatch, with_auth=False)
+    back_up = take_simulated_backups(terminal, tmp_path, monkeypatch)
+    back_up("before-auth")
+    terminal.edit("auth: false", "auth: true")
+    terminal.must("deploy")
+    back_up("old-passwords")
+    terminal.must("rotate-certs --passwords")
+    terminal.world.write("second")
+    return terminal
+
+
+# Each function of `REBUILDS` prepares the cluster, and returns the command that the test kills.
+def restore_before_auth(terminal):
+    return "restore --from before-auth"
+
+
+def restore_old_passwords(terminal):
+    return "restore --from old-passwords"
+
+
+def undo(terminal):
+    terminal.must("restore --from before-auth")
+    terminal.must("rotate-certs --passwords")
+    return UNDO
+
+
+def undo_by_renames(terminal):
+    """Kill a restore once one host has moved its data aside. The undo then only renames that data back."""
+    moments = terminal.kill_points("restore --from before-auth")
+    # `kept` has the data that was moved aside.
+    terminal.return_to(next(moment for moment in moments if moment.world.kept))
+    return UNDO
+
+
+def recover(terminal):
+    for name in ("n1", "n3"):
+        terminal.world.stop(name)
+        terminal.world.machines[name].log = None
+    return "recover"
+
+
+def readdress(terminal):
+    terminal.edit("10.0.0.", "10.1.0.")
+    world = terminal.world
+    world.stop_all()
+    for machine in world.machines.values():
+        machine.peer = machine.peer.replace("10.0.0.", "10.1.0.")
+        world.start(machine.name)
+    return "readdress"
+
+
+REBUILDS = [restore_before_auth, restore_old_passwords, undo, undo_by_renames, recover, readdress]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("prepare", REBUILDS)
+def test_every_advised_command_ends_a_killed_rebuild(terminal, prepare):
+    rebuild = Rebuild(terminal, prepare(terminal))
+    rebuild.assert_ends_well(rebuild.kill_points)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("host", ["n1", "n2", "n3", "db1", "app1"])
+@pytest.mark.parametrize("prepare", REBUILDS)
+def test_advice_ends_a_killed_rebuild_while_a_host_is_away(terminal, prepare, host):
+    rebuild = Rebuild(terminal, prepare(terminal))
+    assert_ends_well_without(host, rebuild, rebuild.kill_points)
+
+
+@pytest.mark.slow
+def test_start_turns_auth_on_after_a_restore_that_was_killed_once_its_members_ran(terminal):
+    rebuild = Rebuild(terminal, restore_before_auth(terminal))
+    starts = [moment for moment in rebuild.kill_points if moment.title.endswith("start etcd")]
+    rebuild.assert_ends_well(starts[-1:])
+
+
+@pytest.mark.slow
+def test_status_leaves_auth_to_the_command_that_ends_a_restore(terminal):
+    moments = terminal.kill_points(restore_before_auth(terminal))
+    terminal.return_to([moment for moment in moments if moment.title.endswith("start etcd")][-1])
+    status = terminal.must("status -o json").json()
+    auth_advice = status["advice"][status["advice_codes"].index("auth-off")]
+    assert commands_in([auth_advice]) == ["start"]
+
+
+@pytest.mark.slow
+def test_start_says_that_it_may_skip_its_steps_for_auth_only_while_it_cannot_read_the_users(terminal):
+    moments = terminal.kill_points(restore_before_auth(terminal))
+    starts = [place for place, moment in enumerate(moments) if moment.title.endswith("start etcd")]
+    # Before the first start, and after the last.
+    for place, is_down in ((starts[0] - 1, True), (starts[-1], False)):
+        terminal.return_to(moments[place])
+        plan = terminal.must("start -n -o json").json()
+        # `GRANT` gives the clients access. `UNREAD_USERS` says that such steps may turn out to be done already.
+        assert GRANT in [stage["title"] for stage in plan["stages"]]
+        assert (UNREAD_USERS in plan["notes"]) == is_down
+
+
+def boot(terminal):
+    for name in terminal.world.machines:
+        terminal.world.start(name)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("mishap", [lambda terminal: None, boot], ids=["stopped", "booted"])
+def test_advice_moves_the_last_member_which_has_its_new_data_but_its_old_unit(terminal, mishap):
+    rebuild = Rebuild(terminal, readdress(terminal))
+    rebuild.assert_ends_well(
+        [moment for moment in rebuild.kill_points if "after n3: move" in moment.title], mishap
+    )
+
+
+@pytest.mark.slow
+def test_the_last_line_of_an_undo_says_whether_it_has_replaced_data(terminal):
+    terminal.must(restore_before_auth(terminal))
+    moments = terminal.kill_points(restore_old_passwords(terminal))
+    terminal.return_to(next(moment for moment in moments if "restore the snapshot" in moment.title))
+    # The first undo only ends the killed restore, which had moved no data. The second undoes the earlier restore.
+    assert "this run has replaced no data" in terminal.must(UNDO).out
+    assert "the cluster runs with the data from before the restore" in terminal.must(UNDO).out
+
+
+@pytest.mark.slow
+def test_the_run_that_finishes_an_undo_says_that_the_previous_data_is_back(terminal):
+    terminal.must(restore_before_auth(terminal))
+    moments = terminal.kill_points(UNDO)
+    terminal.return_to(next(moment for moment in moments if "after n3: start" in moment.title))
+    assert "the cluster runs with the data from before the restore" in terminal.must(UNDO).out
+
+
+@pytest.mark.slow
+def test_a_host_that_missed_the_end_of_an_undo_is_one_member_to_replace(terminal):
+    rebuild = Rebuild(terminal, undo(terminal))
+    moments = [moment for moment in rebuild.kill_points if "after n2: move" in moment.title]
+    assert_ends_well_without("n3", rebuild, moments)
+    assert "$ replace-node --name n3" in "\n".join(terminal.transcript)
+
+
+@pytest.fixture
+def script(terminal, monkeypatch):
+    """Return a function that runs a command as a script does: with `--confirm`, and without a terminal."""
+
+    def run(line):
+        with monkeypatch.context() as patch:
+            patch.setattr(TerminalAsker, "present", False)
+            return terminal.run(f"{line} --confirm demo")
+
+    return run
+
+
+def fail_for_a_client(terminal, script, line):
+    """Run a command that exits 1 because a client's host is away. Then the key `since` is written."""
+    terminal.world.take_away("app1")
+    assert script(line).code == exit_codes.FAILED, terminal.transcript[-1]
+    terminal.world.write("since")
+
+
+@pytest.mark.slow
+def test_a_restore_that_failed_for_a_client_is_not_repeated_until_deploy_has_run(terminal, script):
+    fresh_checkout = terminal.save().folder
+    restore = restore_old_passwords(terminal)
+    fail_for_a_client(terminal, script, restore)
+    assert terminal.must("status -o json").json()["advice_codes"] == []
+    assert script("deploy").code == exit_codes.FAILED
+    assert script(restore).code == exit_codes.REFUSED
+
+    terminal.world.bring_back("app1")
+    terminal.return_to(replace(terminal.save(), folder=fresh_checkout))
+    retried = script(f"{restore} -o json")
+    assert (retried.code, retried.json()["error_code"]) == (exit_codes.REFUSED, "repeats-restore")
+    assert "run `deploy" in retried.err
+    assert script("deploy").code == 0
+    assert "since" in terminal.world.acknowledged
+    assert script(restore).code == 0
+    assert "since" not in terminal.world.acknowledged
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "line", ["restore --from before-auth", "restore --from old-passwords --allow repeats-restore", UNDO]
+)
+def test_a_restore_that_failed_for_a_client_does_not_block_a_deliberate_one(terminal, script, line):
+    fail_for_a_client(terminal, script, restore_old_passwords(terminal))
+    terminal.world.bring_back("app1")
+    assert script(line).code == 0, terminal.transcript[-1]
+    assert "since" not in terminal.world.acknowledged
+
+
+@pytest.mark.slow
+def test_a_retry_that_takes_a_newer_backup_is_a_repetition_too(terminal, script, monkeypatch, tmp_path):
+    moments = terminal.kill_points(restore_old_passwords(terminal))
+    terminal.return_to([moment for moment in moments if moment.title.endswith("data is in place")][-1])
+    # Cron takes a backup of the restored data, which `latest` then means.
+    (restored_id,) = terminal.world.observe().cluster_ids
+    newer = FetchedBackup(tmp_path / "old-passwords", "newer", replace(manifest(), cluster_id=restored_id))
+    monkeypatch.setattr(recovery, "choose_backup", lambda *_, **__: newer)
+    monkeypatch.setattr(restore_module, "better_copies", lambda *_, **__: Plan(""))
+    terminal.world.write("since")
+    retried = script("restore --from latest")
+    assert retried.code == exit_codes.REFUSED, terminal.transcript[-1]
+    assert "run `start" in retried.err
+
+
+@pytest.mark.slow
+def test_a_restore_whose_end_only_one_host_has_recorded_is_not_repeated(terminal, script):
+    restore = restore_old_passwords(terminal)
+    moments = terminal.kill_points(restore)
+    ends = (moment for moment in moments if moment.title.endswith("that the task has finished"))
+    terminal.return_to(next(moment for moment in ends if moment.title.startswith("after")))
+    terminal.world.write("since")
+    assert script(restore).code == exit_codes.REFUSED
+    assert script("deploy").code == 0
+    assert script(restore).code == 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("prepare", [undo, recover])
+def test_the_retry_of_an_undo_or_a_recovery_keeps_newer_writes(terminal, script, prepare):
+    line = prepare(terminal)
+    fail_for_a_client(terminal, script, line)
+    assert script(line).code == exit_codes.REFUSED
+    assert "since" in terminal.world.acknowledged
+
+
+@pytest.mark.slow
+def test_the_undo_of_a_preparation_does_not_fail_for_a_client(terminal, script):
+    """A script would try again, and so undo the restore before."""
+    terminal.must(restore_before_auth(terminal))
+    moments = terminal.kill_points(restore_old_passwords(terminal))
+    terminal.return_to(next(moment for moment in moments if "restore the snapshot" in moment.title))
+    terminal.world.take_away("app1")
+    assert script(UNDO).code == 0, terminal.transcript[-1]
+
+
+@pytest.mark.slow
+def test_status_says_at_each_step_of_a_change_of_passwords_that_the_old_one_works(terminal):
+    *moments, finished = terminal.kill_points("rotate-certs --passwords")
+    for moment in (*moments, finished):
+        terminal.return_to(moment)
+        expected = [] if moment is finished else ["password-change-unfinished"]
+        assert terminal.must("status -o json").json()["advice_codes"] == expected, moment.title
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("change", "code"), [("--passwords", "auth-off"), ("--ca", "not-checked")])
+def test_an_outdated_folder_is_told_to_catch_up_before_it_ends_a_restore(terminal, change, code):
+    outdated = terminal.save()
+    terminal.must(f"rotate-certs {change}")
+    moments = terminal.kill_points(restore_before_auth(terminal))
+    in_place = [moment for moment in moments if moment.title.endswith("that the data is in place")][-1]
+    # The hosts have the restored data, but the operator's folder is the one from before `rotate-certs`.
+    terminal.return_to(replace(in_place, folder=outdated.folder))
+    status = terminal.must("status -o json").json()
+    assert code in status["advice_codes"]
+    started = terminal.run("start")
+    assert started.code == exit_codes.FAILED
+    for message in (status["advice"][0], started.err):
+        assert message.index("`certs.restore --from-hosts") < message.index("`start")
+
+
+def test_script_does_not_turn_auth_off_with_an_older_backup(terminal):
+    restore = "restore --from before-auth --confirm demo"
+    terminal.edit("auth: true\n", "")
+
+    refused = terminal.run_as_script(restore)
+
+    assert refused.code == exit_codes.REFUSED
+    assert "--allow lets-in" in refused.err
+    assert accounts_in(terminal.world.acknowledged).enabled
+
+    # With the advised setting, the restore ends with auth on.
+    terminal.edit("clients:\n", "auth: true\nclients:\n")
+    assert terminal.run_as_script(restore).code == 0, terminal.transcript[-1]
+    assert accounts_in(terminal.world.acknowledged).enabled
