@@ -12,7 +12,7 @@ from itertools import islice
 from pathlib import Path
 from typing import cast
 
-from etcdctl_remote.etcd_api.grpc import Grpc
+from etcdctl_remote.etcd.api.grpc import Grpc
 from etcdctl_remote.lab import releases
 from etcdctl_remote.remote.tunnels import SshTunnel, TunnelChannel
 from tests.cluster.database_load import to_base64

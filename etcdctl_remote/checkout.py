@@ -8,9 +8,9 @@ import sys
 from invoke.exceptions import ParseError
 from invoke.program import Program
 
-from .command_line.rewriting import rewrite_words
-from .command_line.typos import explain_parse_error
 from .console.terminal.std_streams import excepthook, flush_at_exit
+from .tasks.command_line.rewriting import rewrite_words
+from .tasks.command_line.typos import explain_parse_error
 from .tasks.help import print_task, print_tasks
 
 _PARSE_TASKS = Program.parse_tasks  # Invoke's own, saved before it is patched

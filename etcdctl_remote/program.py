@@ -15,9 +15,9 @@ from invoke.parser.argument import Argument
 from invoke.program import Program
 
 from . import __version__
-from .command_line.rewriting import rewrite_words
 from .console.terminal.std_streams import handle_write_errors, note
 from .tasks.collection import all_tasks, tasks_up_to
+from .tasks.command_line.rewriting import rewrite_words
 
 OPTIONS = {
     "complete": "print the words that complete a command line (shells call this)",
@@ -128,7 +128,7 @@ def _exit_on_wrong_usage() -> Iterator[None]:
     try:
         yield
     except ParseError as error:
-        from .command_line.typos import explain_parse_error
+        from .tasks.command_line.typos import explain_parse_error
 
         note(explain_parse_error(error))
         raise SystemExit(2) from error

@@ -17,6 +17,7 @@ from pathlib import Path
 from .. import scripts
 from ..desired.layout import Layout
 from ..errors import CommandFailed, Failed
+from ..local.spool import spool
 from ..observed.host.unit_state import Client
 from ..observed.member import etcdctl
 from ..pki.temporary_root import temporary_root
@@ -30,7 +31,6 @@ from ..remote.this_computer import run_guarded
 from ..values import untrusted
 from ..values.untrusted import MAX_INT64
 from .manifest import Content
-from .spool import spool
 
 ROOM = 160 << 20
 """Bytes that a member needs besides its database: two log segments, and its own writes."""

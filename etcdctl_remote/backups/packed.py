@@ -17,10 +17,10 @@ from pathlib import Path
 from typing import IO, NamedTuple, TypeVar
 
 from ..errors import Damaged, Refused, mark_unchanged
+from ..local.spool import refuse_full
 from ..values.quantities import size
 from ..values.untrusted import line
 from .raw_database import has_magic
-from .spool import refuse_full
 from .store import Sent
 
 MAX_UNPACKED_BYTES = 16 << 30

@@ -14,8 +14,8 @@ from typing import IO
 
 from ..desired.host.build_host_spec import programs
 from ..desired.inventory.model import ReleaseSpec, Version
+from ..engine.releases.acquire import Archive, acquire, find_cached
 from ..errors import Failed, UsageError
-from ..releases.acquire import Archive, acquire, find_cached
 
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "arm64": "arm64"}
 """etcd's name for each architecture, by its name on Linux or macOS."""

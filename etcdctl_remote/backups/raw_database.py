@@ -11,7 +11,7 @@ import os
 import struct
 from pathlib import Path
 
-from ..etcd_files.bbolt import MAGIC
+from ..etcd.files.bbolt import MAGIC
 
 _MAGIC = struct.pack("<I", MAGIC)
 """bbolt's magic number, which follows the 16-byte header of the first page."""

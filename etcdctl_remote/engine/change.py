@@ -16,7 +16,7 @@ from .session.session import ConfirmedSession, Session
 
 
 class Part:
-    """Work that follows a task's own plan, such as updating the clients. `connect/parts.py` lists the parts."""
+    """Work that follows a task's own plan, such as updating the clients. `tasks/runner/parts.py` lists the parts."""
 
     forecasts_again = False
     """Whether `forecast` is called for each plan that is shown, instead of once."""

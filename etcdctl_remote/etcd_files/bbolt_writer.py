@@ -7,7 +7,17 @@ from itertools import chain, pairwise
 from pathlib import Path
 from typing import BinaryIO
 
-from .bbolt import BRANCH, BUCKET, BUCKET_HEAD, CHILD, ELEMENT, LEAF, PAGE, PAGE_SIZES, DatabaseState
+from ..etcd.files.bbolt import (
+    BRANCH,
+    BUCKET,
+    BUCKET_HEAD,
+    CHILD,
+    ELEMENT,
+    LEAF,
+    PAGE,
+    PAGE_SIZES,
+    DatabaseState,
+)
 
 Pair = tuple[bytes, bytes]
 _Child = tuple[bytes, int]

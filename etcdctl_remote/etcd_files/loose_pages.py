@@ -13,9 +13,18 @@ from itertools import groupby
 from pathlib import Path
 from typing import BinaryIO
 
-from .bbolt import LARGEST_PAGE, LEAF, PAGE, PAGE_SIZES, Database, Malformed, entries, read_meta_pages
+from ..etcd.files.bbolt import (
+    LARGEST_PAGE,
+    LEAF,
+    PAGE,
+    PAGE_SIZES,
+    Database,
+    Malformed,
+    entries,
+    read_meta_pages,
+)
+from ..etcd.files.database_check import is_deletion, key_of
 from .bbolt_writer import Pair, write_database
-from .database_check import is_deletion, key_of
 
 _AUTH = (b"auth", b"authUsers", b"authRoles")
 _UINT64 = 8

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from functools import cached_property
 
-from ..etcd_api.responses import DENIAL
+from ..etcd.api.responses import DENIAL
 from ..values.codes import code_of
 from .diagnosis.log_reader import Failure
 from .diagnosis.next_start import NextStart, Obstacle

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
 from ..backups import packed
-from ..backups.spool import refuse_full
 from ..errors import Damaged, Refused, mark_unchanged
+from ..local.spool import refuse_full
 from ..values.quantities import size
 from ..values.untrusted import line
 

@@ -10,12 +10,12 @@ from dataclasses import dataclass, field, replace
 from itertools import chain
 from pathlib import Path
 
-from ..etcd_files.bbolt import Malformed, read_meta_pages
-from ..etcd_files.database_check import AppliedPosition, check_state
+from ..etcd.files.bbolt import Malformed, read_meta_pages
+from ..etcd.files.database_check import AppliedPosition, check_state
+from ..etcd.files.requests import may_raise_revision, written_keys
+from ..etcd.files.stored_cluster import stored_cluster
+from ..etcd.files.wal_entries import LogExtent, MemberLog
 from ..etcd_files.loose_pages import highest_revision
-from ..etcd_files.requests import may_raise_revision, written_keys
-from ..etcd_files.stored_cluster import stored_cluster
-from ..etcd_files.wal_entries import LogExtent, MemberLog
 from ..observed.data.v2_store import snapshot_has_keys
 from .files import MemberFiles
 from .method import EMPTY, Base, Outcome, SalvageMethod, choose_method

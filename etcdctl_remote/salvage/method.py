@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
 
-from ..etcd_files.bbolt import DatabaseState
-from ..etcd_files.database_check import AppliedPosition
-from ..etcd_files.wal_entries import LogExtent
+from ..etcd.files.bbolt import DatabaseState
+from ..etcd.files.database_check import AppliedPosition
+from ..etcd.files.wal_entries import LogExtent
 
 
 class Outcome(StrEnum):

@@ -19,14 +19,14 @@ from pathlib import Path
 
 from .. import scripts
 from ..backups.raw_database import append_checksum
-from ..backups.spool import spool
 from ..desired.host.identity import cluster_id, member_id
 from ..desired.layout import Layout
 from ..errors import Failed
-from ..etcd_api import protobuf
-from ..etcd_files import wal
-from ..etcd_files.bbolt import Database, Malformed
+from ..etcd.api import protobuf
+from ..etcd.files import wal
+from ..etcd.files.bbolt import Database, Malformed
 from ..etcd_files.bbolt_writer import write_database
+from ..local.spool import spool
 from ..plan.steps.restore import MARGIN, restore_timeout
 from ..plan.steps.snapshot import main_error_line
 from ..remote.exchange import ErrorTail

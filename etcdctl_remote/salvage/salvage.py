@@ -19,10 +19,10 @@ from pathlib import Path
 
 from ..backups.agreement import NEVER_TRUE
 from ..backups.drill import ROOM, DrillResult, drill_locally
-from ..backups.spool import refuse_full
 from ..errors import Refused, mark_unchanged
 from ..etcd_files.loose_pages import collect_pages
 from ..local.background import start_in_background
+from ..local.spool import refuse_full
 from ..observed.data.v2_store import HOLDS_NO_V2
 from ..values import untrusted
 from ..values.quantities import pluralize

@@ -94,9 +94,9 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
 
     Example: `etcdctl-remote plan`
     """
-    from ..features.connect.parts import run_with_parts
     from ..features.deploy.deploy import deploy as operation
     from .runner.open_session import open_session
+    from .runner.parts import run_with_parts
 
     out = screen(output)
     with open_session(choose_inventory(inventory), PLAN, ui=user_interface(out)) as session:

@@ -201,7 +201,7 @@ def help_(context: Context, topic: list[str] = []) -> None:  # noqa: B006 (`help
     elif name in all_tasks() and name not in topics():
         print_task(program, name)
     elif section := look_up(topic):
-        from ..console.views.manual import show
+        from ..console.manual import show
 
         page, text = section
         show(text, page)

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.etcd_api import gateway
-from etcdctl_remote.etcd_api.gateway import Gateway
+from etcdctl_remote.etcd.api import gateway
+from etcdctl_remote.etcd.api.gateway import Gateway
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.ssh_host import SshHost
 from tests.contract.connections import PATIENT, Connect, Start

@@ -13,10 +13,10 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from etcdctl_remote.etcd_api import protobuf
-from etcdctl_remote.etcd_files.bbolt import Database, DatabaseState, read_meta_pages
-from etcdctl_remote.etcd_files.revisions import Revisions
-from etcdctl_remote.etcd_files.wal_records import read_records
+from etcdctl_remote.etcd.api import protobuf
+from etcdctl_remote.etcd.files.bbolt import Database, DatabaseState, read_meta_pages
+from etcdctl_remote.etcd.files.revisions import Revisions
+from etcdctl_remote.etcd.files.wal_records import read_records
 from etcdctl_remote.salvage.files import find_member_files
 from etcdctl_remote.salvage.findings import add_backup, examine
 from etcdctl_remote.salvage.method import Outcome

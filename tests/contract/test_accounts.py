@@ -6,8 +6,8 @@ from contextlib import closing
 
 import pytest
 
-from etcdctl_remote.etcd_api.gateway import STATUS, Denied, Token, to_base64
-from etcdctl_remote.etcd_api.grpc import Grpc
+from etcdctl_remote.etcd.api.gateway import STATUS, Denied, Token, to_base64
+from etcdctl_remote.etcd.api.grpc import Grpc
 from etcdctl_remote.features.auth import admin
 from etcdctl_remote.features.auth.changes import DISABLE, ENABLE, Account, plan_deletions, plan_grants
 from etcdctl_remote.lab.releases import FOR_TESTS

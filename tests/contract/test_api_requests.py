@@ -7,7 +7,7 @@ from contextlib import closing
 import pytest
 
 from etcdctl_remote.errors import CommandFailed, Refused
-from etcdctl_remote.etcd_api.gateway import to_base64
+from etcdctl_remote.etcd.api.gateway import to_base64
 from etcdctl_remote.features.auth import admin
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.member import etcdctl

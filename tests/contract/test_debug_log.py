@@ -14,8 +14,8 @@ import pytest
 
 from etcdctl_remote import scripts
 from etcdctl_remote.errors import CommandFailed, TimedOut
-from etcdctl_remote.etcd_api.gateway import STATUS, Denied, Gateway, Token
-from etcdctl_remote.etcd_api.grpc import Grpc
+from etcdctl_remote.etcd.api.gateway import STATUS, Denied, Gateway, Token
+from etcdctl_remote.etcd.api.grpc import Grpc
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.certificates.tls import HTTP1, HTTP2
 from etcdctl_remote.remote.host import Command

@@ -12,7 +12,7 @@ from functools import partial
 import pytest
 
 from etcdctl_remote.errors import Damaged
-from etcdctl_remote.etcd_files.revisions import Revisions
+from etcdctl_remote.etcd.files.revisions import Revisions
 from etcdctl_remote.features.auth import admin
 from etcdctl_remote.features.recovery.key_source import keys_in_backup
 from etcdctl_remote.features.status.usage import usage

@@ -18,7 +18,7 @@ from etcdctl_remote.engine.session.contact import Contact
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.etcd_api.grpc import Grpc
+from etcdctl_remote.etcd.api.grpc import Grpc
 from etcdctl_remote.features.patroni import outage_pause, patroni, resume
 from etcdctl_remote.features.patroni.part import PatroniPart
 from etcdctl_remote.features.patroni.record import read_records

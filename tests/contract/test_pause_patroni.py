@@ -12,7 +12,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.etcd_files.revisions import Revisions
+from etcdctl_remote.etcd.files.revisions import Revisions
 from etcdctl_remote.features.patroni import old_keys
 from etcdctl_remote.features.patroni.rebuild_pause import Pause
 from etcdctl_remote.lab.releases import FOR_TESTS

@@ -24,7 +24,7 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.backups.drill import drill_locally
-from etcdctl_remote.etcd_files.wal import Reading, Tail
+from etcdctl_remote.etcd.files.wal import Reading, Tail
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable
 from tests.contract.plain_member import SEGMENT, running_etcd, wait_for_leader

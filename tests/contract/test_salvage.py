@@ -20,7 +20,7 @@ import pytest
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.etcd_files.wal_records import read_records
+from etcdctl_remote.etcd.files.wal_records import read_records
 from etcdctl_remote.lab import releases
 from etcdctl_remote.observed.diagnosis.log_patterns import Topic
 from etcdctl_remote.observed.diagnosis.log_reader import find_failure

@@ -8,7 +8,7 @@ from __future__ import annotations
 from copy import deepcopy
 from dataclasses import dataclass, field
 
-from etcdctl_remote.etcd_api.gateway import ALARM, AUTHENTICATE, STATUS, Denied
+from etcdctl_remote.etcd.api.gateway import ALARM, AUTHENTICATE, STATUS, Denied
 from etcdctl_remote.observed.member.answers import MEMBERS, READ
 from etcdctl_remote.values.secret import Login, Secret
 from tests.simulation.cluster import ClusterWorld

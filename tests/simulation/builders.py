@@ -8,12 +8,12 @@ from pathlib import Path
 from typing import Any
 
 from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.engine.releases.acquire import Archive
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.rollout.planner import plan
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
-from etcdctl_remote.releases.acquire import Archive
 from tests.simulation.cluster import ClusterWorld, Machine, run
 
 INVENTORY = """

@@ -6,7 +6,7 @@ import json
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from etcdctl_remote.etcd_api.protobuf import message
+from etcdctl_remote.etcd.api.protobuf import message
 from etcdctl_remote.observed.data.keys import KeyValue
 
 RESOURCES = {

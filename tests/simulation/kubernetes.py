@@ -22,7 +22,7 @@ from typing import NamedTuple
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.listing import store_manifest
 from etcdctl_remote.backups.raw_database import append_checksum
-from etcdctl_remote.etcd_api.protobuf import message
+from etcdctl_remote.etcd.api.protobuf import message
 from etcdctl_remote.etcd_files.bbolt_writer import write_database
 from etcdctl_remote.features.auth import admin
 from etcdctl_remote.features.backups.fetch import FetchedBackup

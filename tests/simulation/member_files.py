@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from etcdctl_remote.etcd_api.protobuf import message
-from etcdctl_remote.etcd_files import wal
+from etcdctl_remote.etcd.api.protobuf import message
+from etcdctl_remote.etcd.files import wal
+from etcdctl_remote.etcd.files.requests import written_keys
+from etcdctl_remote.etcd.files.revisions import Revisions
+from etcdctl_remote.etcd.files.wal_entries import MemberLog
 from etcdctl_remote.etcd_files.bbolt_writer import write_database
-from etcdctl_remote.etcd_files.requests import written_keys
-from etcdctl_remote.etcd_files.revisions import Revisions
-from etcdctl_remote.etcd_files.wal_entries import MemberLog
 from etcdctl_remote.salvage import replay
 from etcdctl_remote.salvage.files import MemberFiles
 

@@ -18,7 +18,6 @@ from etcdctl_remote.engine.session.records import Records
 from etcdctl_remote.engine.session.task_policy import rebuild_policy, upkeep_policy
 from etcdctl_remote.features.backups import copy_survey, drill, newer_advice, newer_data
 from etcdctl_remote.features.backups.fetch import FetchedBackup
-from etcdctl_remote.features.connect.parts import run_with_parts
 from etcdctl_remote.features.deploy import empty_members, never_ran, start_refusals
 from etcdctl_remote.features.deploy.restart import restart
 from etcdctl_remote.features.deploy.start_stop import start
@@ -36,6 +35,7 @@ from etcdctl_remote.features.recovery import (
 )
 from etcdctl_remote.observed.host.change_record import HostRecord
 from etcdctl_remote.tasks.deploy import START
+from etcdctl_remote.tasks.runner.parts import run_with_parts
 from tests.simulation.attached import AttachedWorld, attached_session
 from tests.simulation.builders import FAKE_ARCHIVE
 from tests.simulation.cluster import Crash

@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 
 from etcdctl_remote import scripts
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
-from etcdctl_remote.etcd_files.wal import HardState, Tail
+from etcdctl_remote.etcd.files.wal import HardState, Tail
 from etcdctl_remote.features.backups.surviving_logs import FIRST_FILE, Survivor
 from etcdctl_remote.features.deploy import empty_members, other_units
 from etcdctl_remote.features.deploy.other_units import OtherEtcd

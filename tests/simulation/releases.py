@@ -13,6 +13,7 @@ from etcdctl_remote.desired.etcd import settings
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.engine.releases.acquire import Archive
 from etcdctl_remote.engine.rollout import planner
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.session.progress import StageReporter
@@ -30,7 +31,6 @@ from etcdctl_remote.plan.steps.release import (
     RewriteMembers,
 )
 from etcdctl_remote.plan.steps.trial_start import TrialStart
-from etcdctl_remote.releases.acquire import Archive
 from tests.simulation.builders import FAKE_ARCHIVE, blank_world
 from tests.simulation.cluster import ClusterWorld, run
 from tests.simulation.deployment import INVENTORY, Deployment

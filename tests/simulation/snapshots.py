@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from etcdctl_remote.desired.host.spec import FileSpec
-from etcdctl_remote.etcd_files.wal import HardState, Tail
+from etcdctl_remote.etcd.files.wal import HardState, Tail
 from etcdctl_remote.features.backups.surviving_logs import FIRST_FILE, RESTORED_TERM, Survivor
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState, Data

@@ -28,6 +28,8 @@ from invoke.exceptions import Exit
 from invoke.parser import Parser, ParserContext
 
 from etcdctl_remote.console.terminal.ask import TerminalAsker
+from etcdctl_remote.engine.connect import git_secrets, other_owners
+from etcdctl_remote.engine.preflight import checks
 from etcdctl_remote.engine.rollout import apply, canary
 from etcdctl_remote.engine.rollout.trials import new_certificates
 from etcdctl_remote.engine.session import observer as observer_module
@@ -35,14 +37,12 @@ from etcdctl_remote.engine.session.observer import Observer
 from etcdctl_remote.errors import Problem, Unreachable
 from etcdctl_remote.features.auth import admin
 from etcdctl_remote.features.certificates import revocation_check
-from etcdctl_remote.features.connect import git_secrets, other_owners
 from etcdctl_remote.observed.connectivity.acceptance import Acceptance
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.observed.member import log_events
 from etcdctl_remote.observed.member.answers import MemberConnections
 from etcdctl_remote.pki import crl, reading
 from etcdctl_remote.plan import execute, steps
-from etcdctl_remote.preflight import checks
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.tasks.collection import all_tasks
 from etcdctl_remote.tasks.runner import checked_session

@@ -9,8 +9,8 @@ import re
 
 import pytest
 
+from etcdctl_remote.console.manual import render_markdown
 from etcdctl_remote.console.terminal.style import plain
-from etcdctl_remote.console.views.manual import render_markdown
 from etcdctl_remote.tasks import namespace
 from etcdctl_remote.tasks.help import groups, look_up, print_task, sections, topics
 from tests.unit.program import CHECKOUT, LOADED, run

@@ -12,7 +12,7 @@ from tests.unit.syntax import find_all, tree_of
 # The modules outside the inventory that may choose by `managed`.
 CHOOSERS = {
     "observed/diagnosis/remedies.py",
-    "features/connect/parts.py",
+    "tasks/runner/parts.py",
     "engine/installation/choice.py",
     "features/members/remove.py",
     "features/status/may.py",

@@ -15,8 +15,8 @@ from pathlib import Path
 import pytest
 from invoke.exceptions import Exit
 
-from etcdctl_remote.backups.spool import spool
 from etcdctl_remote.engine.session.user_interface import UserInterface
+from etcdctl_remote.local.spool import spool
 from etcdctl_remote.tasks.runner.flags import report_problems
 from etcdctl_remote.tasks.runner.open_session import open_journal
 from etcdctl_remote.tasks.runner.signals import RESEND_SECONDS, SAME_SIGNAL_SECONDS, interrupt_on_sigterm

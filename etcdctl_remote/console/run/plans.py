@@ -17,7 +17,7 @@ from ...values.quantities import pluralize
 from ..terminal.clean import clean, one_line
 from ..terminal.lines import wrap_line
 from ..terminal.style import Paint, plain
-from ..views.copies import copies_document, copies_table
+from .copies import copies_document, copies_table
 from .diff_words import NEW_FILE_HUNK, changed_lines, step_in_words
 from .plan_repeats import find_repeats
 

@@ -12,10 +12,10 @@ from ...observed.health import StatusRow
 from ...observed.host.findings import Finding, Grade, worst_last
 from ...observed.report import Status
 from ...values.quantities import join_words, pluralize, size
+from ..run.copies import copies_document, copies_table
 from ..terminal.commands import Commands
 from ..terminal.output import Renderable
 from ..terminal.tables import GAP, Cell, Table
-from .copies import copies_document, copies_table
 from .findings import blocks_of, findings_document
 from .health import error_fields
 

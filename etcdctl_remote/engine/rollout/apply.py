@@ -11,9 +11,9 @@ from ...observed.state import AllLinks, ClusterState
 from ...plan.key_uploads import refuse_recorded
 from ...plan.step import Plan
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
-from ...preflight import checks, unit
-from ...releases.acquire import Archive, acquire_for_hosts, check_availability, placeholder_archive
-from ...releases.distribution import Source, choose_packages
+from ..preflight import checks, unit
+from ..releases.acquire import Archive, acquire_for_hosts, check_availability, placeholder_archive
+from ..releases.distribution import Source, choose_packages
 from ..session.cache import cache_dir
 from ..session.laptop_clock import refuse_undated
 from ..session.session import ConfirmedSession, Session

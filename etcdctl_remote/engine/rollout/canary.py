@@ -20,7 +20,7 @@ from typing import Any, Literal
 
 from ...desired.host.listeners import loopback
 from ...errors import ConnectionLost, describe_error, error_text
-from ...etcd_api.gateway import ERRORS, STATUS, Closing, MemberApi, from_base64, to_base64
+from ...etcd.api.gateway import ERRORS, STATUS, Closing, MemberApi, from_base64, to_base64
 from ...local.background import start_thread
 from ...observed.member.answers import MemberConnections
 from ...observed.state import clock

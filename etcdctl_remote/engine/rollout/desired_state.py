@@ -16,7 +16,7 @@ from ...observed.host.file_state import PathState
 from ...observed.host.unit_state import UnitState
 from ...observed.state import ClusterState, HostState
 from ...pki.generation import Generation
-from ...releases.distribution import Packages, Source
+from ..releases.distribution import Packages, Source
 
 
 @dataclass(frozen=True)

@@ -10,8 +10,8 @@ from ...plan.reconcile import files
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.install import InstallRelease, UnpackPackage
 from ...plan.steps.node import CreateUser, RestartEtcd, StartEtcd
-from ...releases.acquire import Archive
 from ...values.quantities import pluralize
+from ..releases.acquire import Archive
 from .desired_state import DesiredState, runs_outdated
 from .switch_certificates import has_other_bundle
 

@@ -6,7 +6,7 @@ import os
 from contextlib import AbstractContextManager
 from pathlib import Path
 
-from ...backups.spool import spool
+from ...local.spool import spool
 
 
 def cache_dir() -> Path:

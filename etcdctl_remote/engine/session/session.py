@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Self, TypeVar
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Problem, UsageError, none_reached
-from ...etcd_api.gateway import ERRORS, MemberApi
+from ...etcd.api.gateway import ERRORS, MemberApi
 from ...observed.member.answers import TIMEOUT
 from ...plan.journal_entries import Entry, entries, journal_path, read_lines
 from ...remote.fleet import Fleet

@@ -1,6 +1,6 @@
 """The description of a task: which shared checks apply to it, and what follows its plan, such as updating the clients.
 
-`checked_session.py` makes the checks at login, and `connect/parts.py` adds to the plan. Each default is the safe
+`checked_session.py` makes the checks at login, and `tasks/runner/parts.py` adds to the plan. Each default is the safe
 choice: a task that says nothing gets every check.
 """
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from ...desired.layout import Layout
 from ...engine.confirmation import confirm_and_execute
+from ...engine.preflight.packages import with_package_warnings
 from ...engine.rollout.checks.safety import refuse_unreachable
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
@@ -14,7 +15,6 @@ from ...errors import Refused
 from ...plan import conditions
 from ...plan.step import LossNote, Plan, Stage
 from ...plan.steps.node import Remove
-from ...preflight.packages import with_package_warnings
 from ...values.codes import Coded
 from .host_progress import observe_adoption, observe_old_files, old_unit, taken_over
 

@@ -29,7 +29,7 @@ from ...engine.installation.discovery.certificate_files import (
 from ...engine.installation.discovery.found import FoundEtcd
 from ...engine.installation.discovery.locate import search
 from ...errors import Refused
-from ...etcd_api.responses import DENIAL
+from ...etcd.api.responses import DENIAL
 from ...observed.connectivity.setup import MemberSetup, names_in_inventory
 from ...observed.host.answer import BUILD, read_encoded_values, with_answers
 from ...observed.host.owners_files import Reader

@@ -22,6 +22,7 @@ from ...desired.host.spec import FileSpec, HostSpec
 from ...desired.layout import Layout
 from ...engine.confirmation import confirm_and_execute
 from ...engine.installation.discovery.root_password import root_login
+from ...engine.preflight.packages import with_package_warnings
 from ...engine.rollout import apply
 from ...engine.rollout.checks.safety import refuse_unreachable
 from ...engine.rollout.desired_state import DesiredState, runs_outdated
@@ -40,7 +41,6 @@ from ...plan.step import Plan, Stage, Step
 from ...plan.steps.adoption import BeginRecord, CopyRelease, LinkLog, SecureReleases
 from ...plan.steps.install import InstallRelease
 from ...plan.steps.node import CreateUser, Remove
-from ...preflight.packages import with_package_warnings
 from ...values.quantities import pluralize
 from ..certificates.init import Imports
 from . import certificates, installation_checks, inventory_checks, login, notes

@@ -20,9 +20,9 @@ from ...engine.rollout.lost_certificates import require_certificates
 from ...engine.session.contact import Contact
 from ...engine.session.session import Session
 from ...errors import Failed, Refused, error_text
-from ...etcd_api.gateway import ERRORS, Denied, Gateway, MemberApi, Token, close_on_failure
-from ...etcd_api.grpc import Grpc
-from ...etcd_api.responses import LIMIT
+from ...etcd.api.gateway import ERRORS, Denied, Gateway, MemberApi, Token, close_on_failure
+from ...etcd.api.grpc import Grpc
+from ...etcd.api.responses import LIMIT
 from ...observed.certificates import tls
 from ...observed.clients import accounts
 from ...observed.clients.accounts import Accounts

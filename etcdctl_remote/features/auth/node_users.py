@@ -21,7 +21,7 @@ from ...engine.session import histories
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Problem, Refused, UsageError
-from ...etcd_api.responses import DENIAL
+from ...etcd.api.responses import DENIAL
 from ...observed.member import auth
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState

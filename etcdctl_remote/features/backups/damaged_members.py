@@ -17,7 +17,7 @@ from ...engine.session.cache import cache_dir
 from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
 from ...errors import Refused, mark_unchanged
-from ...etcd_files.wal_entries import MemberLog
+from ...etcd.files.wal_entries import MemberLog
 from ...observed.data.v2_store import is_v2_on
 from ...observed.state import ClusterState, quorum
 from ...salvage.findings import Examination, examine

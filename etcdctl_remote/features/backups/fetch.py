@@ -24,13 +24,13 @@ from ...backups.provenance import read_provenance
 from ...backups.raw_database import append_checksum, is_database
 from ...backups.seal import SUFFIX as SEALED
 from ...backups.seal import unseal
-from ...backups.spool import refuse_full
 from ...backups.store import BackupStore, Check, Sent, at_most
 from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec, Version
 from ...engine.session.task_policy import BackupRecord
 from ...errors import Damaged, Problem, Refused, UsageError, mark_unchanged, message_without_host
-from ...etcd_files.stored_cluster import stored_cluster
+from ...etcd.files.stored_cluster import stored_cluster
+from ...local.spool import refuse_full
 from ...pki.archive import MAX_BYTES
 from ...pki.copies import Certificates
 from ...pki.keyring import decrypt

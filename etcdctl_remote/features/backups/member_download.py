@@ -7,8 +7,8 @@ from pathlib import Path
 
 from ... import scripts
 from ...backups import packed
-from ...backups.spool import refuse_full
 from ...errors import Failed, mark_unchanged
+from ...local.spool import refuse_full
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host
 from ...salvage.files import MemberFiles, unpack_member_files

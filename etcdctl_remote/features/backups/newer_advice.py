@@ -17,7 +17,7 @@ from ...backups.differences import History, differences
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
 from ...errors import Problem, Refused, mark_unchanged
-from ...etcd_files.bbolt import Malformed
+from ...etcd.files.bbolt import Malformed
 from ...observed.data.copies import AFTER_LOSS, CopyRanking
 from ...observed.diagnosis.best_copy import advise_rebuild
 from ...observed.diagnosis.data_loss import voter_count, voters_with_data, with_data, with_remains

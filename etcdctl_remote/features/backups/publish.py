@@ -17,12 +17,12 @@ from ...backups.folder import Folder
 from ...backups.manifest import SUFFIX, Manifest, pki_of
 from ...backups.seal import SUFFIX as SEALED
 from ...backups.seal import seal
-from ...backups.spool import write
 from ...desired.inventory.summary import recipient_key
 from ...engine.session.progress import StageReporter
 from ...engine.session.session import Session
 from ...errors import Problem
 from ...local.background import start_in_background
+from ...local.spool import write
 from ...pki.history import AUTHORITIES
 from ...values.codes import Coded, with_code
 from .signing import sign_and_record

@@ -46,7 +46,7 @@ from ...engine.session.cache import work_folder
 from ...engine.session.progress import StageReporter
 from ...engine.session.session import Session
 from ...errors import Damaged, Failed, Problem, Refused, UsageError
-from ...etcd_files.revisions import Revisions
+from ...etcd.files.revisions import Revisions
 from ...local.background import start_in_background
 from ...local.disk import hold_lock
 from ...observed.data.v2_store import HOLDS_NO_V2, is_v2_on

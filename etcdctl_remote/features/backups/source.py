@@ -7,12 +7,12 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from ...backups.agreement import Agreement, Confirmation
-from ...backups.spool import refuse_full
 from ...desired.inventory.model import Version
 from ...desired.layout import Layout
 from ...engine.session.progress import StageReporter
 from ...errors import Refused
-from ...etcd_api.responses import DENIAL
+from ...etcd.api.responses import DENIAL
+from ...local.spool import refuse_full
 from ...observed.health import LAG
 from ...observed.member import auth
 from ...observed.state import ClusterState

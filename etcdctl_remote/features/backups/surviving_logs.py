@@ -14,7 +14,7 @@ from ...desired.layout import Layout
 from ...engine.rollout.checks.release import version_of
 from ...engine.session.session import Session
 from ...errors import Failed, Refused, error_text
-from ...etcd_files.wal import FILE_NAME, RESTORED_TERM, Reading, Tail
+from ...etcd.files.wal import FILE_NAME, RESTORED_TERM, Reading, Tail
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.steps.recover import SnapshotFromData
 from ...remote.exchange import ErrorTail

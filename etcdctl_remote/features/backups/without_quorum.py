@@ -18,7 +18,7 @@ from ...engine.rollout.checks.release import version_of
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
 from ...errors import Failed, Problem, Refused, Unreachable, message_without_host
-from ...etcd_files.bbolt import Malformed
+from ...etcd.files.bbolt import Malformed
 from ...observed.data.copies import members_by_log
 from ...observed.state import ClusterState
 from ...plan.journal_entries import Baseline

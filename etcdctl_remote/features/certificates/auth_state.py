@@ -13,7 +13,7 @@ from dataclasses import replace
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.session import Session
 from ...errors import Problem
-from ...etcd_api.gateway import NO_USER, STATUS
+from ...etcd.api.gateway import NO_USER, STATUS
 from ...observed.connectivity.wire import credential_to_present, request_port
 from ...pki.profiles import Kind
 from ...pki.store import Store

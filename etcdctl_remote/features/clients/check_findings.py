@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ...engine.preflight.host_checks import RECORDED
 from ...engine.session.session import Session
 from ...errors import Problem, message_without_host
 from ...observed.host.findings import Finding, Grade
-from ...preflight.host_checks import RECORDED
 from ..patroni import patroni
 from . import notes
 from .state import observe_directories, places_of

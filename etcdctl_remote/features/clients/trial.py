@@ -8,7 +8,7 @@ from contextlib import closing
 from ...desired.inventory.model import ClientSpec
 from ...engine.session.session import Session
 from ...errors import error_text
-from ...etcd_api.gateway import AUTHENTICATE, ERRORS, STATUS, Denied, MemberApi
+from ...etcd.api.gateway import AUTHENTICATE, ERRORS, STATUS, Denied, MemberApi
 from ...observed.clients.accounts import Permission
 from ...values.secret import Login
 from ..auth import admin

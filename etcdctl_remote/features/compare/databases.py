@@ -13,10 +13,10 @@ from itertools import islice
 from pathlib import Path
 
 from ...backups.differences import Difference, History, differences
-from ...backups.spool import refuse_full
 from ...engine.session.session import Session
 from ...errors import Failed, Unreachable, message_without_host
-from ...etcd_files.bbolt import Malformed
+from ...etcd.files.bbolt import Malformed
+from ...local.spool import refuse_full
 from ...observed.state import ClusterState, quorum
 from ...plan.steps import snapshot
 from .comparison import Comparison

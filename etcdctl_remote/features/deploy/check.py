@@ -8,6 +8,8 @@ from datetime import UTC, datetime
 from functools import partial
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine.preflight import checks
+from ...engine.preflight.release import LAPTOP
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.session.cache import cache_dir
 from ...engine.session.progress import StageReporter
@@ -20,8 +22,6 @@ from ...observed.diagnosis.other_clusters import describe_cloned_host, describe_
 from ...observed.host.findings import Finding, Grade
 from ...observed.state import ClusterState
 from ...plan.journal import operator
-from ...preflight import checks
-from ...preflight.release import LAPTOP
 from ...remote.lock import beside
 from ..clients.check_findings import findings as client_findings
 

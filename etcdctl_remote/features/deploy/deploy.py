@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 
 from ...engine.confirmation import check_reconnection, confirm_and_execute
+from ...engine.preflight.packages import package_warnings
 from ...engine.rollout import apply, planner
 from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.plan_notes import open_metrics, with_signing_notes
@@ -24,7 +25,6 @@ from ...engine.session.session import ConfirmedSession, Session, require_address
 from ...local.background import start_in_background
 from ...observed.state import ClusterState
 from ...plan.step import Plan
-from ...preflight.packages import package_warnings
 from ...values.dangers import Circumstance
 from . import enable_tls
 from .departures import Departures, find_departures

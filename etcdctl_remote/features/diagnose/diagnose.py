@@ -15,7 +15,7 @@ from ...desired.etcd.logs import only_files
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.session.session import Session
 from ...errors import error_text, message_without_host
-from ...etcd_api.gateway import ERRORS, Gateway
+from ...etcd.api.gateway import ERRORS, Gateway
 from ...local.background import start_in_background
 from ...observed.certificates.tls import HTTP1
 from ...observed.connectivity.attempt import open_tunnel

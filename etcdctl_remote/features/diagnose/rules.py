@@ -13,11 +13,11 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from ...desired.inventory.abilities import is_managed
+from ...engine.preflight import latency
 from ...observed.data import wal_size
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.member import rejected_clients
 from ...observed.member.log_events import SLOW, EventKind, LogEvent
-from ...preflight import latency
 from ...values import untrusted
 from ...values.quantities import pluralize, seconds, size
 from .evidence import Evidence, MemberEvidence, far_end

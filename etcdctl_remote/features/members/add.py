@@ -19,6 +19,7 @@ from functools import partial
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...engine.confirmation import confirm_and_execute
+from ...engine.preflight.packages import with_package_warnings
 from ...engine.rollout import apply, membership, pending_change
 from ...engine.rollout.checks.member_list import refuse_misplaced
 from ...engine.rollout.desired_state import DesiredState
@@ -31,7 +32,6 @@ from ...observed.diagnosis.vacancies import vacancies
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState, HostState
 from ...plan.step import Plan, Stage
-from ...preflight.packages import with_package_warnings
 from ..auth import node_users
 from ..compare.refusals import refuse_different
 from . import initial_cluster, new_hosts

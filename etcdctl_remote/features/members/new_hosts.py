@@ -8,6 +8,7 @@ from datetime import timedelta
 
 from ...desired.etcd import settings
 from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...engine.preflight import checks, unit
 from ...engine.rollout import apply, membership
 from ...engine.rollout.checks.misplaced_data import in_place
 from ...engine.rollout.checks.release import version_to_join
@@ -23,7 +24,6 @@ from ...pki.generation import Due
 from ...pki.profiles import Kind
 from ...plan.step import Plan
 from ...plan.steps.membership import JoinAsLearner
-from ...preflight import checks, unit
 from ..team.inventory_check import version_was_changed_elsewhere
 
 

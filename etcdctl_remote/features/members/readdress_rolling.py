@@ -17,6 +17,7 @@ from ... import scripts
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
 from ...engine.confirmation import confirm_and_execute
+from ...engine.preflight.packages import with_package_warnings
 from ...engine.rollout import apply, membership, planner
 from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.plan_notes import with_signing_notes
@@ -32,7 +33,6 @@ from ...plan.permit import ROUTINE, limit_risks, risks
 from ...plan.quorum_gate import Risk
 from ...plan.step import Fact, Plan
 from ...plan.steps.node import WriteFiles
-from ...preflight.packages import with_package_warnings
 from ...remote.host import Command, Host
 from ...values import untrusted
 from .target import refuse_ambiguous

@@ -10,8 +10,8 @@ from pathlib import Path
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
 from ...errors import Damaged, Failed
-from ...etcd_files.revisions import KeyCounter, Revisions
-from ...etcd_files.stored_cluster import StoredCluster, stored_cluster
+from ...etcd.files.revisions import KeyCounter, Revisions
+from ...etcd.files.stored_cluster import StoredCluster, stored_cluster
 from ...observed.clients import patroni
 from ...observed.clients.patroni import Scopes
 from ...observed.data.keys import KeyValue

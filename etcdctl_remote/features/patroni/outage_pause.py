@@ -24,7 +24,7 @@ from functools import partial
 from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
 from ...errors import Failed
-from ...etcd_api.gateway import MemberApi
+from ...etcd.api.gateway import MemberApi
 from ...observed.clients import patroni
 from ...observed.clients.patroni import PatroniScope, Scopes
 from ...plan.events import Waiting

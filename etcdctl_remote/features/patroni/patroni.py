@@ -12,7 +12,7 @@ from ...desired.inventory.model import Version
 from ...engine.rollout.stability import SHORT_SETTLE, look_again
 from ...engine.session.session import Session
 from ...errors import Failed, Problem, error_text
-from ...etcd_api.gateway import ERRORS, MemberApi
+from ...etcd.api.gateway import ERRORS, MemberApi
 from ...observed.clients import patroni as scopes
 from ...observed.clients.patroni_search import find_scopes
 from ...observed.data import keys

@@ -16,8 +16,8 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from ...backups.spool import refuse_full
 from ...engine.session.session import Session
+from ...local.spool import refuse_full
 from ...observed.clients.patroni import CONFIG, LASTING, LEADER, SYNC, PatroniScope, Scopes, selection
 from ...plan.step import LossNote
 from ...plan.steps.edit_snapshot import request

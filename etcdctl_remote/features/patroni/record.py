@@ -7,7 +7,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 
 from ...desired.layout import PAUSE_RECORD
-from ...etcd_api.gateway import MemberApi
+from ...etcd.api.gateway import MemberApi
 from ...observed.clients.patroni import CONFIG, LEADER, PatroniScope, document, position
 from ...observed.data import keys
 from ...observed.data.keys import KeyValue, Selection

@@ -1,6 +1,6 @@
 """The parts that end a rebuild. Any task that ends a rebuild runs them all, so an interruption skips none of them.
 
-A *rebuild* is a restore, a recovery or an undo. A *part* follows a task's plan; `connect/parts.py` has their order.
+A *rebuild* is a restore, a recovery or an undo. A *part* follows a task's plan; `tasks/runner/parts.py` has their order.
 """
 
 from __future__ import annotations

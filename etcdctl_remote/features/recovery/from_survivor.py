@@ -6,9 +6,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
-from ...backups.spool import refuse_full
 from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed
+from ...local.spool import refuse_full
 from ...observed.diagnosis import data_loss
 from ...observed.diagnosis.member_lists import nodes_with_wrong_list
 from ...observed.state import ClusterState, Data, HostState

@@ -11,8 +11,8 @@ from typing import TypeVar
 
 from ...engine.session.session import Session
 from ...errors import Failed, Refused, UsageError, error_text, mark_unchanged
-from ...etcd_api.gateway import ERRORS, MemberApi
-from ...etcd_files.revisions import Revisions
+from ...etcd.api.gateway import ERRORS, MemberApi
+from ...etcd.files.revisions import Revisions
 from ...observed.data import keys
 from ...observed.data.keys import Keys, KeyValue, Selection
 from ...observed.kubernetes.live import LiveObjects

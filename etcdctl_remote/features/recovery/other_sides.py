@@ -17,8 +17,8 @@ from ...desired.inventory.model import ClusterSpec
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
 from ...errors import Damaged, Failed, Problem
-from ...etcd_files.bbolt import Malformed
-from ...etcd_files.stored_cluster import stored_cluster
+from ...etcd.files.bbolt import Malformed
+from ...etcd.files.stored_cluster import stored_cluster
 from ...observed.diagnosis.split import describe_split
 from ...observed.state import ClusterState
 from ...plan.steps.snapshot import fetch_file

@@ -35,7 +35,7 @@ from ...engine.installation.choice import installation_of
 from ...engine.rollout.checks.quota import refuse_beyond_quota
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
-from ...etcd_files.bbolt import size_for_quota
+from ...etcd.files.bbolt import size_for_quota
 from ...local.background import start_in_background
 from ...plan.quorum_gate import Risk
 from ...plan.step import LossNote, Plan, Stage

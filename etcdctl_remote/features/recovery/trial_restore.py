@@ -10,7 +10,7 @@ from ...backups.drill import DrillResult, NoRoom
 from ...desired.inventory.model import Version
 from ...engine.session.progress import single_stage
 from ...errors import Refused
-from ...etcd_files.stored_cluster import stored_cluster
+from ...etcd.files.stored_cluster import stored_cluster
 from ..backups.drill import DrillSite, describe
 from ..backups.fetch import FetchedBackup
 

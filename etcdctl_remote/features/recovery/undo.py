@@ -23,7 +23,6 @@ from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 
-from ...backups.spool import refuse_full
 from ...desired.etcd import versions
 from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec
@@ -37,6 +36,7 @@ from ...engine.session.cache import spool_dir
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed, Refused
+from ...local.spool import refuse_full
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState, quorum
 from ...plan.quorum_gate import Risk

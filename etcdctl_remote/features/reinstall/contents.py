@@ -12,10 +12,10 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from ...etcd_files.bbolt import Database, Malformed
-from ...etcd_files.database_check import key_of
-from ...etcd_files.requests import adds_user, written_keys
-from ...etcd_files.wal_entries import MemberLog
+from ...etcd.files.bbolt import Database, Malformed
+from ...etcd.files.database_check import key_of
+from ...etcd.files.requests import adds_user, written_keys
+from ...etcd.files.wal_entries import MemberLog
 from ...observed.connectivity.setup import Url, urls_in
 from ...salvage.files import MemberFiles
 from ...values import untrusted

@@ -17,6 +17,8 @@ from datetime import UTC, datetime
 
 from ...desired.inventory.other_installation import advise_attaching
 from ...engine.confirmation import confirm_and_execute
+from ...engine.preflight import checks
+from ...engine.preflight.packages import package_warnings
 from ...engine.rollout import apply, planner
 from ...engine.rollout.checks.identity import refuse_adoption
 from ...engine.rollout.checks.safety import refuse_unreachable
@@ -27,8 +29,6 @@ from ...engine.session.ownership import has_our_name
 from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Problem, Refused, mark_unchanged
 from ...plan.step import Plan
-from ...preflight import checks
-from ...preflight.packages import package_warnings
 from ...values.codes import Coded
 from ...values.dangers import Danger, Purpose
 from ...values.quantities import join_words

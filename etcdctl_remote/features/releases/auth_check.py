@@ -10,7 +10,7 @@ from ...desired.inventory.model import Version
 from ...engine import tokens
 from ...engine.session.session import Session
 from ...errors import CommandFailed, Refused
-from ...etcd_api.responses import DENIAL
+from ...etcd.api.responses import DENIAL
 from ...observed.host.unit_state import UnitConfig
 from ...observed.member import auth
 from ...observed.state import ClusterState

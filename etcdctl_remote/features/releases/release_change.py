@@ -9,6 +9,7 @@ from ...desired.etcd import settings
 from ...desired.host.spec import HostSpec
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
+from ...engine.releases.distribution import Source
 from ...engine.rollout import apply
 from ...engine.rollout.checks.quorum_refusals import auth_refusal
 from ...engine.rollout.checks.release import version_of
@@ -27,7 +28,6 @@ from ...plan import conditions, version_conditions
 from ...plan.quorum_gate import Risk
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.release import CheckV2Store
-from ...releases.distribution import Source
 from ..compare.refusals import refuse_different
 from .first_backup import FirstBackup
 

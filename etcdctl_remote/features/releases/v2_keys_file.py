@@ -10,11 +10,11 @@ from datetime import datetime
 
 from ...backups.manifest import name_of
 from ...backups.seal import SUFFIX as SEALED
-from ...backups.spool import write
 from ...backups.store import BackupStore
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
 from ...errors import Failed, Problem
+from ...local.spool import write
 from ...observed.data.v2_store import V2Key
 from ...pki.keyring import encrypt
 from ...values.secret import Secret

@@ -13,7 +13,7 @@ from ...desired.inventory.abilities import has_programs
 from ...desired.inventory.model import NodeSpec
 from ...engine.session.session import Session
 from ...errors import Problem, Unreachable, error_text, message_without_host, none_reached
-from ...etcd_api.gateway import ERRORS
+from ...etcd.api.gateway import ERRORS
 from ...observed.health import EndpointHealth, HealthAnswer, HealthReport
 from ...observed.member import answers, etcdctl
 from ...observed.member.member_state import Endpoint

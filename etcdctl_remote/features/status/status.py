@@ -11,6 +11,7 @@ from ...desired.inventory.abilities import has_store
 from ...desired.inventory.model import ClusterSpec, TlsSpec
 from ...engine.rollout import pending_change
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
+from ...engine.rollout.traces import has_traces, trace_paths
 from ...engine.session.client_urls import try_client_urls
 from ...engine.session.session import Session
 from ...local.background import start_in_background
@@ -38,7 +39,6 @@ from ..backups.newer_records import newer_records
 from ..compare.revisions import RevisionGap, observed_gap
 from ..unfinished.in_etcd import has_our_pause
 from ..unfinished.running import describe_running, is_being_done
-from ..unfinished.traces import has_traces, trace_paths
 from .auth_faults import AuthFindings, ask_about_auth, not_checked
 from .connection_faults import connection_faults
 from .connection_report import ConnectionFaults, PriorFindings

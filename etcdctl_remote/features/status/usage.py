@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ...errors import Failed
-from ...etcd_files.revisions import Revisions
+from ...etcd.files.revisions import Revisions
 from ...observed.data.wal_size import WalSize
 
 BRANCHES = 10

@@ -9,6 +9,7 @@ from ...desired.etcd import advisories, upgrade_path, versions
 from ...desired.etcd.advisories import Hit
 from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec, Version
+from ...engine.releases.distribution import Offer, ask_for_offer
 from ...engine.rollout.checks.release import release_of, unreleased_advice, version_of
 from ...engine.rollout.checks.safety import refuse_unreachable
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
@@ -16,7 +17,6 @@ from ...engine.session.session import Session
 from ...errors import Refused
 from ...observed.diagnosis.status_advice import advise_one_version, downgrade_notes
 from ...observed.state import ClusterState
-from ...releases.distribution import Offer, ask_for_offer
 from ...values.codes import Coded, with_code
 
 

@@ -22,7 +22,6 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from ...backups import spool
 from ...backups.folder import Folder
 from ...backups.manifest import STAMP
 from ...backups.open import open_backup_store
@@ -34,7 +33,7 @@ from ...engine.session.records import Records
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
 from ...errors import Failed, Problem, Refused, UsageError, mark_unchanged
-from ...local import disk
+from ...local import disk, spool
 from ...observed.host.change_record import Record, SharedCopy
 from ...pki import archive, history
 from ...pki.copies import Certificates

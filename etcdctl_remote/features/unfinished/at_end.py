@@ -49,15 +49,15 @@ def _saw_traces(session: Session) -> bool:
         return True
     if not session.contact.last_seen:
         return False
-    from .traces import has_traces  # noqa: PLC0415 (only for a task that has observed the hosts)
+    from ...engine.rollout.traces import has_traces  # noqa: PLC0415 (only for a task that has observed the hosts)
 
     return has_traces(session.cluster, session.observer.last_seen)
 
 
 def _unfinished_in_time(session: Session) -> list[Coded]:
     """List the unfinished changes, and never fail. If a host hangs, use the task's last observation."""
+    from ...engine.rollout.traces import trace_paths  # noqa: PLC0415
     from .changes import last_lines  # noqa: PLC0415 (slow to load)
-    from .traces import trace_paths  # noqa: PLC0415
 
     paths = dict.fromkeys(session.fleet.hosts, trace_paths(session.cluster))
     with suppress(Problem):

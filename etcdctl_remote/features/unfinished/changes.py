@@ -13,6 +13,7 @@ from ...engine.installation.attached.record import read_restores
 from ...engine.rollout import pending_change, restore_state
 from ...engine.rollout.checks.identity import ADOPTION_ADVICE, describe_adoption
 from ...engine.rollout.restore_state import RestoreNote
+from ...engine.rollout.traces import versions_on_hosts
 from ...engine.session.session import Session
 from ...observed.diagnosis.other_clusters import describe_other_data
 from ...observed.diagnosis.remedies import Remedy, wording_of
@@ -27,7 +28,6 @@ from .in_store import ca_replacement
 from .passwords import password_changes
 from .recorded import work_left
 from .running import is_being_done
-from .traces import versions_on_hosts
 
 
 def unfinished_changes(session: Session, state: ClusterState) -> list[Coded]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ...desired.layout import PAUSE_RECORD
 from ...engine.session.session import Session, ask_first_member
-from ...etcd_api.gateway import MemberApi, to_base64
+from ...etcd.api.gateway import MemberApi, to_base64
 from ...observed.member.answers import MEMBERS
 
 

@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from ...engine.session.session import Session, ask_first_member
 from ...errors import UsageError
-from ...etcd_api.gateway import MemberApi
+from ...etcd.api.gateway import MemberApi
 from ...observed.clients.accounts import is_ours
 from ...observed.member.auth import client_of, user_names
 from ...pki.clients import passwords

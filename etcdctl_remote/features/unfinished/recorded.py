@@ -15,6 +15,7 @@ from ...desired.inventory import reader
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...desired.layout import Layout
 from ...engine.rollout import pending_change
+from ...engine.rollout.traces import versions_on_hosts
 from ...engine.session.session import Session
 from ...observed.host.change_record import Work
 from ...observed.member.matching import member_of
@@ -24,7 +25,6 @@ from ...values.ending import BY_DEPLOY, UNRECORDED, Ending
 from ...values.quantities import join_words
 from ..team.taking_over import OUTAGES, VERSION_TASKS, member_changes
 from .running import OWN_CODES
-from .traces import versions_on_hosts
 
 REBUILDS = ("restore-unfinished", "adoption-unfinished")
 """The codes of changes that must end before any other."""

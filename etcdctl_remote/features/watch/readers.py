@@ -13,8 +13,8 @@ from ...desired.inventory.abilities import is_managed
 from ...engine.session.observer import MetricsListener
 from ...engine.session.session import Session
 from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, error_text, message_without_host
-from ...etcd_api.gateway import ERRORS, Gateway
-from ...etcd_api.responses import DIAL_SECONDS
+from ...etcd.api.gateway import ERRORS, Gateway
+from ...etcd.api.responses import DIAL_SECONDS
 from ...local.background import start_thread
 from ...observed.certificates.tls import HTTP1
 from ...observed.member import answers

@@ -19,7 +19,7 @@ from cryptography.hazmat.primitives.serialization import (
     load_pem_private_key,
 )
 
-from ...etcd_api.stream import Stream
+from ...etcd.api.stream import Stream
 from ...pki import chain
 from ...pki.authority import Credential
 from ...pki.generation import Generation

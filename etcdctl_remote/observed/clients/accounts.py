@@ -6,8 +6,8 @@ import base64
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
-from ...etcd_api.gateway import AUTHENTICATE, Denied, Disabled, MemberApi, from_base64
-from ...etcd_api.stream import PROBE_USER
+from ...etcd.api.gateway import AUTHENTICATE, Denied, Disabled, MemberApi, from_base64
+from ...etcd.api.stream import PROBE_USER
 from ...values.secret import Login
 from ..member.auth import user_names
 

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from ...etcd_api.gateway import MemberApi
+from ...etcd.api.gateway import MemberApi
 from ...values import untrusted
 from ..data import keys
 from ..data.keys import KeyValue, Selection

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ...etcd_api.gateway import MemberApi
+from ...etcd.api.gateway import MemberApi
 from ..data import keys
 from ..data.keys import Range
 from . import patroni

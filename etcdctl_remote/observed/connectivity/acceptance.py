@@ -11,7 +11,7 @@ import ssl
 from dataclasses import dataclass
 from typing import Literal
 
-from ...etcd_api.responses import DIAL_SECONDS
+from ...etcd.api.responses import DIAL_SECONDS
 from ...pki.authority import Credential
 from ...remote.host import Host
 from ..certificates.tls import HTTP2, unverified_context

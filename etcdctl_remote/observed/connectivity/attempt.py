@@ -17,8 +17,8 @@ from functools import cached_property
 from time import monotonic
 
 from ...errors import Problem, describe_error
-from ...etcd_api.responses import DIAL_SECONDS, body_of
-from ...etcd_api.stream import AnyStream, stream_over
+from ...etcd.api.responses import DIAL_SECONDS, body_of
+from ...etcd.api.stream import AnyStream, stream_over
 from ...local.debug_log import LoggedWork, log_work
 from ...pki.authority import Credential
 from ...pki.inspect import Leaf

@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 
 from ...errors import describe_error
-from ...etcd_api.gateway import ERRORS, STATUS, Denied, Disabled, Gateway
-from ...etcd_api.grpc import Grpc
-from ...etcd_api.responses import DIAL_SECONDS
+from ...etcd.api.gateway import ERRORS, STATUS, Denied, Disabled, Gateway
+from ...etcd.api.grpc import Grpc
+from ...etcd.api.responses import DIAL_SECONDS
 from ...local.background import start_in_background
 from ...pki.authority import Credential
 from ...remote.host import Host, Tunnel

@@ -13,7 +13,7 @@ from dataclasses import replace
 from urllib.parse import urlsplit
 
 from ...desired.inventory.model import ClusterSpec
-from ...etcd_api.responses import DIAL_SECONDS
+from ...etcd.api.responses import DIAL_SECONDS
 from ...local.background import start_in_background
 from ...pki.authority import Credential
 from ...pki.generation import Generation, Slot

@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from ...etcd_files import wal
+from ...etcd.files import wal
 from ...values import untrusted
 from ..state import Data
 

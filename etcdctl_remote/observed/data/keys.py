@@ -6,7 +6,7 @@ from base64 import b64decode, b64encode
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
-from ...etcd_api.gateway import MemberApi
+from ...etcd.api.gateway import MemberApi
 
 FIRST_PAGE = 16  # keys in the first answer; few, as each may be as large as etcd's largest request
 PAGE = 100  # the most keys in a later answer

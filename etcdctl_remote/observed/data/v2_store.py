@@ -11,8 +11,8 @@ from typing import Any
 from ... import scripts
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed
-from ...etcd_api import protobuf
-from ...etcd_api.gateway import ERRORS, Gateway
+from ...etcd.api import protobuf
+from ...etcd.api.gateway import ERRORS, Gateway
 from ...remote.host import Command, Host
 from ...values import untrusted
 from ..state import ClusterState, HostState

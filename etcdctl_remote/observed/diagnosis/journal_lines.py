@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ...etcd_api.stream import PROBE_USER
+from ...etcd.api.stream import PROBE_USER
 from ...values import untrusted
 from ..member.log_entry import LogEntry
 from ..member.log_secrets import is_shell_trace, without_secrets

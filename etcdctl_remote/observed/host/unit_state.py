@@ -12,7 +12,7 @@ from ...remote.host import Host
 from ...remote.runners import OUR_UNIT, Runner
 
 if TYPE_CHECKING:
-    from ...etcd_api.grpc import Grpc
+    from ...etcd.api.grpc import Grpc
 
 Connect = Callable[[Host, float], "Grpc"]
 """A function that connects from a host to its member. Its second argument is the timeout of each answer, in seconds."""

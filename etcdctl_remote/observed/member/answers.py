@@ -17,7 +17,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from ...desired.inventory.model import ClusterSpec
-from ...etcd_api.gateway import (
+from ...etcd.api.gateway import (
     ALARM,
     ERRORS,
     STATUS,
@@ -30,8 +30,8 @@ from ...etcd_api.gateway import (
     close_on_failure,
     to_base64,
 )
-from ...etcd_api.pool import Pool
-from ...etcd_api.responses import DIAL_SECONDS
+from ...etcd.api.pool import Pool
+from ...etcd.api.responses import DIAL_SECONDS
 from ...local.background import start_in_background
 from ...remote.host import Host, dial_or_relay
 from ...values import untrusted
@@ -127,7 +127,7 @@ class MemberConnections:
                     return gateway
             except Denied as refusal:
                 self._refused = refusal
-        from ...etcd_api.grpc import Grpc  # noqa: PLC0415 (slow to load, and most clusters answer at the gateway)
+        from ...etcd.api.grpc import Grpc  # noqa: PLC0415 (slow to load, and most clusters answer at the gateway)
 
         token = self._tokens.setdefault(login, Token(login)) if login else None
         tunnel, _ = dial_or_relay(host, address, port, DIAL_SECONDS, may_relay=may_relay)

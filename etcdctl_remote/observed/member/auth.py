@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from ...etcd_api.gateway import MemberApi
+from ...etcd.api.gateway import MemberApi
 from ...pki.profiles import common_name
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from ...desired.inventory.model import ClusterSpec
-from ...etcd_api.stream import PROBE_NAME
+from ...etcd.api.stream import PROBE_NAME
 from ...values import untrusted
 from ...values.quantities import pluralize, seconds
 from ..connectivity.sockets import as_address

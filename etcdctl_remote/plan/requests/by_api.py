@@ -13,9 +13,9 @@ from dataclasses import dataclass
 
 from ... import scripts
 from ...errors import CommandFailed, Problem, describe_error
-from ...etcd_api import protobuf
-from ...etcd_api.gateway import ALARM, ERRORS, STATUS, Denied, to_base64
-from ...etcd_api.grpc import Grpc
+from ...etcd.api import protobuf
+from ...etcd.api.gateway import ALARM, ERRORS, STATUS, Denied, to_base64
+from ...etcd.api.grpc import Grpc
 from ...observed.host.unit_state import Connect
 from ...observed.member import answers, auth, etcdctl
 from ...observed.member.answers import READ

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from ... import scripts
 from ...desired.layout import Layout
 from ...errors import CommandFailed, Failed
-from ...etcd_api.responses import DENIAL
+from ...etcd.api.responses import DENIAL
 from ...observed.member import auth, etcdctl
 from ...observed.member.member_state import Member
 from ...remote import compression

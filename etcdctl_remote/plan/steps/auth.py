@@ -8,7 +8,7 @@ from contextlib import closing
 from dataclasses import dataclass, field
 
 from ...errors import Failed, error_text
-from ...etcd_api.gateway import ERRORS, MemberApi
+from ...etcd.api.gateway import ERRORS, MemberApi
 from ...remote.host import Host
 from ..step import Progress
 from ..traits import OnAnyMember

@@ -9,7 +9,7 @@ from contextlib import closing
 from dataclasses import dataclass, field, replace
 
 from ...errors import Failed, error_text
-from ...etcd_api.gateway import ERRORS, MemberApi
+from ...etcd.api.gateway import ERRORS, MemberApi
 from ...observed.data.keys import KeyValue, to_base64
 from ...remote.host import Host
 from ...values import untrusted

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from ...errors import CommandFailed
-from ...etcd_api.responses import DENIAL
+from ...etcd.api.responses import DENIAL
 from ...observed.host.unit_state import Client
 from ...observed.state import ClusterState
 from ...remote.host import Host

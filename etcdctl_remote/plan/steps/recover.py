@@ -9,7 +9,7 @@ from pathlib import Path
 
 from ... import scripts
 from ...errors import Failed
-from ...etcd_files.wal import Tail
+from ...etcd.files.wal import Tail
 from ...observed.diagnosis.log_patterns import DAMAGED, NOT_DAMAGE
 from ...pki.temporary_root import temporary_root
 from ...remote.host import Command, Host

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from ... import scripts
 from ...errors import CommandFailed, Failed, Refused, describe_error
-from ...etcd_api.gateway import ALARM, ERRORS, MemberApi
+from ...etcd.api.gateway import ALARM, ERRORS, MemberApi
 from ...observed.data import database_copies
 from ...observed.host.unit_state import Client
 from ...observed.member.member_state import CORRUPT

@@ -15,12 +15,12 @@ from pathlib import Path
 
 from ...desired.inventory import reader
 from ...desired.inventory.model import ClusterSpec
+from ...engine.connect.ownership_checks import refuse_foreign_hosts
 from ...engine.session.records import Records
 from ...engine.session.session import Session
 from ...engine.session.task_policy import Mode, StoreUse, TaskPolicy
 from ...engine.session.user_interface import UserInterface
 from ...errors import Problem, Refused
-from ...features.connect.ownership_checks import refuse_foreign_hosts
 from ...features.unfinished.at_end import report_unfinished_after
 from ...local.background import start_in_background
 from ...observed.member.answers import MemberConnections
@@ -74,7 +74,7 @@ def _prepare_managed(session: Session, policy: TaskPolicy) -> Iterator[Session]:
     ui = session.ui
     is_change = policy.mode == "change"
     if session.unreachable and policy.needs_all_hosts:
-        from ...features.connect import unreachable_hosts
+        from ...engine.connect import unreachable_hosts
 
         raise unreachable_hosts.explain_unreachable(session)
     _keep_secrets_out_of_git(session, policy)
@@ -95,8 +95,8 @@ def _prepare_managed(session: Session, policy: TaskPolicy) -> Iterator[Session]:
         session = _check_addresses_and_store(session, policy, get_records)
         if is_change and session.journal:
             from ...engine.rollout.restore_state import read_restore_note_at_login
-            from ...features.connect.takeover import with_rebuild_parts
             from ...features.team.recorder import Recorder
+            from .takeover import with_rebuild_parts
 
             # If the hosts' note shows an unfinished restore, the task may take on its remaining steps.
             full_policy = with_rebuild_parts(session, policy, read_restore_note_at_login(session))
@@ -111,7 +111,7 @@ def _check_addresses_and_store(
     session: Session, policy: TaskPolicy, get_records: Callable[[], Records]
 ) -> Session:
     if any(node.interface or node.dns_name for node in session.cluster.nodes):  # addresses to look up
-        from ...features.connect.addresses import with_addresses
+        from ...engine.connect.addresses import with_addresses
 
         session = with_addresses(session, policy)
     if policy.store is not StoreUse.UNCHECKED:
@@ -124,7 +124,7 @@ def _check_addresses_and_store(
 
 def _keep_secrets_out_of_git(session: Session, policy: TaskPolicy) -> None:
     if policy.mode != "read":
-        from ...features.connect import git_secrets
+        from ...engine.connect import git_secrets
 
         git_secrets.guard(session.cluster, session.ui)
 

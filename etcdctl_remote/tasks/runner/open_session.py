@@ -30,7 +30,7 @@ def _prepare_session() -> Callable[[Session, Path, TaskPolicy], AbstractContextM
 
 @Deferred
 def _is_converged() -> Callable[[Session], bool]:
-    from ...features.connect.silent_plan import is_converged
+    from .silent_plan import is_converged
 
     return is_converged
 
@@ -126,7 +126,7 @@ def open_offline(
     path: Path, task: str, arguments: Mapping[str, object], ui: UserInterface
 ) -> Iterator[tuple[ClusterSpec, Keyring]]:
     """Open the journal and the keyring for work on the certificate store. Contacts no host."""
-    from ...features.connect import git_secrets
+    from ...engine.connect import git_secrets
     from ...features.unfinished.in_store import report_from_store
 
     with open_journal(path, task, arguments, ui) as (cluster, _):

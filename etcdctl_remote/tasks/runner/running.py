@@ -108,7 +108,7 @@ def changing_without_question(body: Callable[..., None]) -> ShortFlagTask:
 
 @Deferred
 def _run_with_parts() -> Callable[[Session, Consent, TaskPolicy, Operation], Plan]:
-    from ...features.connect.parts import run_with_parts  # parts: clients, backup schedule and Patroni
+    from .parts import run_with_parts  # parts: clients, backup schedule and Patroni
 
     return run_with_parts
 

@@ -8,11 +8,11 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.engine.preflight import checks
 from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
 from etcdctl_remote.observed.host.findings import Finding, Grade
-from etcdctl_remote.preflight import checks
 from tests.cluster.connections import connect_to_lab
 from tests.cluster.latency import delay_round_trips
 from tests.cluster.sandbox_cases import SANDBOX_CASES

@@ -14,13 +14,13 @@ from datetime import UTC, datetime
 
 import pytest
 
+from etcdctl_remote.engine.preflight import checks
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.observed.connectivity import connections
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.pki.store import Store
-from etcdctl_remote.preflight import checks
 from tests import exit_codes
 from tests.cluster import saved_cluster
 from tests.cluster.connections import connect_to_lab

@@ -11,6 +11,7 @@ from etcdctl_remote.backups.manifest import Content
 from etcdctl_remote.backups.on_nodes import OnNode
 from etcdctl_remote.backups.retention import Decision
 from etcdctl_remote.console.run import plans
+from etcdctl_remote.console.run.copies import copies_table
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views import (
     adoption,
@@ -31,7 +32,6 @@ from etcdctl_remote.console.views import (
     versions,
     watch,
 )
-from etcdctl_remote.console.views.copies import copies_table
 from etcdctl_remote.console.views.health import health_table
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version

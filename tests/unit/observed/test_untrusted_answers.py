@@ -17,7 +17,7 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from etcdctl_remote.desired.inventory import value_checks
-from etcdctl_remote.etcd_api.gateway import Gateway
+from etcdctl_remote.etcd.api.gateway import Gateway
 from etcdctl_remote.observed.certificates import on_node
 from etcdctl_remote.observed.certificates.on_node import File
 from etcdctl_remote.observed.certificates.report_rows import judge

@@ -9,7 +9,7 @@ from itertools import count
 
 import pytest
 
-from etcdctl_remote.etcd_files.wal_entries import MemberLog
+from etcdctl_remote.etcd.files.wal_entries import MemberLog
 from etcdctl_remote.features.backups.damaged_members import has_every_write
 from etcdctl_remote.salvage.findings import examine
 from tests.simulation.member_files import ADD, REMOVE, MemberData, change_member, publish, revoke_lease

@@ -9,12 +9,12 @@ import pytest
 
 from etcdctl_remote.backups import packed
 from etcdctl_remote.errors import Problem
-from etcdctl_remote.etcd_api.protobuf import message
-from etcdctl_remote.etcd_files import wal
-from etcdctl_remote.etcd_files.bbolt import Malformed
+from etcdctl_remote.etcd.api.protobuf import message
+from etcdctl_remote.etcd.files import wal
+from etcdctl_remote.etcd.files.bbolt import Malformed
+from etcdctl_remote.etcd.files.database_check import check_state
+from etcdctl_remote.etcd.files.wal_entries import MemberLog
 from etcdctl_remote.etcd_files.bbolt_writer import write_database
-from etcdctl_remote.etcd_files.database_check import check_state
-from etcdctl_remote.etcd_files.wal_entries import MemberLog
 from etcdctl_remote.features.recovery.salvage_copy import CopyRequest, salvage_copy
 
 CONSISTENT_INDEX = 9

@@ -19,9 +19,9 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.engine.releases.distribution import read_offer
 from etcdctl_remote.observed.clients import plain_clients
 from etcdctl_remote.observed.host.answer import read_encoded_values
-from etcdctl_remote.releases.distribution import read_offer
 from etcdctl_remote.scripts import sections
 from tests.shells import runs
 

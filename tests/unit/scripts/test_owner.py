@@ -7,7 +7,7 @@ import pytest
 
 from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.features.connect.ownership_checks import shows_owner
+from etcdctl_remote.engine.connect.ownership_checks import shows_owner
 from tests.shells import runs
 
 

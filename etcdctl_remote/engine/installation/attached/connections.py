@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from ssl import SSLContext
 
 from ....desired.inventory.model import ClusterSpec
-from ....etcd_api.gateway import ERRORS, WAIT, Gateway, MemberApi, Token, close_on_failure
-from ....etcd_api.grpc import Grpc
+from ....etcd.api.gateway import ERRORS, WAIT, Gateway, MemberApi, Token, close_on_failure
+from ....etcd.api.grpc import Grpc
 from ....observed.certificates.tls import HTTP1, HTTP2
 from ....observed.connectivity.attempt import open_tunnel
 from ....observed.data import keys

@@ -9,7 +9,7 @@ from contextlib import closing, suppress
 from dataclasses import replace
 
 from ....errors import NotOurs, Problem
-from ....etcd_api.gateway import ERRORS
+from ....etcd.api.gateway import ERRORS
 from ....observed.data import v2_store
 from ....observed.diagnosis.first_identity import CAUSE, FirstIdentity
 from ....observed.member import answers

@@ -15,9 +15,9 @@ from ....plan.steps.install import InstallRelease
 from ....plan.steps.node import Remove, RestartByRunner
 from ....plan.steps.restore import PREPARED
 from ....plan.steps.start_copy import copy_for
-from ....releases.acquire import Archive
 from ....remote.runners import API_SERVER, StaticPod, Unit
 from ....values import untrusted
+from ...releases.acquire import Archive
 from ...rollout import apply
 from ...rollout.checks.safety import refuse_unreachable
 from ...rollout.restart_member import require_runner

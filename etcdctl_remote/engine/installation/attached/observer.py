@@ -14,7 +14,7 @@ from .... import scripts
 from ....desired.inventory.model import ClusterSpec, MemberPlace, Version
 from ....desired.layout import Layout
 from ....errors import NotOurs, Problem, TimedOut, error_text, message_without_host
-from ....etcd_api.gateway import ERRORS, Closing, MemberApi
+from ....etcd.api.gateway import ERRORS, Closing, MemberApi
 from ....local.background import result_within, start_in_background
 from ....observed.certificates.on_node import NodeCertificates
 from ....observed.certificates.tls import HTTP2

@@ -11,7 +11,7 @@ from ....desired.inventory import editing
 from ....desired.inventory.model import ClusterSpec, NodeSpec
 from ....desired.layout import Layout
 from ....errors import NotOurs, Problem, UsageError, gather
-from ....etcd_api.gateway import ERRORS, Denied
+from ....etcd.api.gateway import ERRORS, Denied
 from ....observed.diagnosis.first_identity import started_alone
 from ....observed.member import answers
 from ....observed.state import ClusterState, HostState

@@ -9,6 +9,7 @@ from typing import Self
 from ....desired.inventory import editing
 from ....desired.inventory.model import ClusterSpec, NodeSpec
 from ....desired.layout import Layout
+from ....engine.preflight.packages import with_package_warnings
 from ....engine.rollout import apply, membership
 from ....engine.rollout.desired_state import DesiredState
 from ....engine.rollout.lost_certificates import require_certificates
@@ -26,7 +27,6 @@ from ....observed.state import ClusterState, Data, HostState
 from ....pki.generation import Generation
 from ....plan.step import Plan, Stage, Step
 from ....plan.steps.node import ForgetUnit, Remove
-from ....preflight.packages import with_package_warnings
 from ...auth import node_users
 from .. import initial_cluster, leave, new_hosts
 from ..join import Joiner, join

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from etcdctl_remote.engine.session.session import Session
-from etcdctl_remote.etcd_api.gateway import STATUS, from_base64
+from etcdctl_remote.etcd.api.gateway import STATUS, from_base64
 
 
 @dataclass

@@ -20,7 +20,7 @@ from etcdctl_remote.engine.rollout.canary import EXPIRED, Canary, with_canary
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import ConnectionLost, Failed
-from etcdctl_remote.etcd_api.gateway import STATUS, from_base64
+from etcdctl_remote.etcd.api.gateway import STATUS, from_base64
 from etcdctl_remote.plan.events import Event, Watched
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import LoadUnit, RestartEtcd

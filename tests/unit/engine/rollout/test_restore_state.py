@@ -26,9 +26,8 @@ from etcdctl_remote.engine.session.records import Records
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.task_policy import REBUILT, ClientUpdate, TaskPolicy, rebuild_policy
 from etcdctl_remote.errors import Refused, Unreachable
-from etcdctl_remote.etcd_files.wal import HardState, Tail
+from etcdctl_remote.etcd.files.wal import HardState, Tail
 from etcdctl_remote.features.backups.surviving_logs import Survivor
-from etcdctl_remote.features.connect.takeover import with_rebuild_parts
 from etcdctl_remote.features.deploy.deploy import deploy
 from etcdctl_remote.features.deploy.end_restore import refuse_half_swapped, with_restore_ended
 from etcdctl_remote.features.deploy.start_stop import start
@@ -40,6 +39,7 @@ from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.tasks.deploy import START
+from etcdctl_remote.tasks.runner.takeover import with_rebuild_parts
 from tests.simulation.builders import with_host
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, new_deployment

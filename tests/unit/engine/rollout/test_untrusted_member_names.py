@@ -19,11 +19,11 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.engine.connect.interface_addresses import candidates
 from etcdctl_remote.engine.rollout import membership, restore_state
 from etcdctl_remote.engine.rollout.host_notes import stamp_of
 from etcdctl_remote.errors import Failed, Problem, Refused
 from etcdctl_remote.features.compare import hashes
-from etcdctl_remote.features.connect.interface_addresses import candidates
 from etcdctl_remote.features.members import initial_cluster, readdress_rolling
 from etcdctl_remote.features.members.target import find
 from etcdctl_remote.features.status import logs

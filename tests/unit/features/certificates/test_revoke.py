@@ -20,6 +20,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.serialization import Encoding
 
+from etcdctl_remote.engine.releases.acquire import Archive
 from etcdctl_remote.engine.rollout import planner as deploy_planner
 from etcdctl_remote.engine.rollout import switch_certificates
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
@@ -36,7 +37,6 @@ from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import RestartEtcd
-from etcdctl_remote.releases.acquire import Archive
 from etcdctl_remote.values.secret import Secret
 from tests.simulation.builders import blank_world
 from tests.simulation.cluster import ClusterWorld, run

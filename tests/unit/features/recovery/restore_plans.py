@@ -13,7 +13,7 @@ from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.rollout.restore_state import is_back, read_moved_aside, read_note
 from etcdctl_remote.engine.rollout.verify import paths_to_observe
 from etcdctl_remote.engine.session.user_interface import UserInterface
-from etcdctl_remote.etcd_files.wal import HardState, Tail
+from etcdctl_remote.etcd.files.wal import HardState, Tail
 from etcdctl_remote.features.backups.fetch import FetchedBackup
 from etcdctl_remote.features.backups.surviving_logs import Survivor, furthest
 from etcdctl_remote.features.deploy.end_restore import with_restore_ended

@@ -18,7 +18,7 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.etcd_files.wal import HardState, Tail
+from etcdctl_remote.etcd.files.wal import HardState, Tail
 from etcdctl_remote.features.backups.surviving_logs import RESTORED_TERM, Survivor
 from etcdctl_remote.features.deploy.end_restore import refuse_half_swapped, with_restore_ended
 from etcdctl_remote.features.deploy.start_stop import plan_start

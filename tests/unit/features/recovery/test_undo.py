@@ -23,7 +23,7 @@ from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.rollout.restore_state import read_note
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.errors import Problem, Refused
-from etcdctl_remote.etcd_files.stored_cluster import StoredCluster
+from etcdctl_remote.etcd.files.stored_cluster import StoredCluster
 from etcdctl_remote.features.backups.surviving_logs import Survivor
 from etcdctl_remote.features.deploy.end_restore import with_restore_ended
 from etcdctl_remote.features.patroni import old_keys, patroni

@@ -22,7 +22,7 @@ from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.host.foreign import Foreign
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.remote.runners import KUBEADM_ETCD, Container, Unit
-from tests.unit.preflight.host_facts import cluster
+from tests.unit.engine.preflight.host_facts import cluster
 
 CLUSTER = cluster()
 NODES = {node.name: node.address for node in CLUSTER.nodes}

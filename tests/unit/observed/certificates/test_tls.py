@@ -18,7 +18,7 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 
-from etcdctl_remote.etcd_api.stream import Stream
+from etcdctl_remote.etcd.api.stream import Stream
 from etcdctl_remote.observed.certificates.tls import answer, contexts
 from etcdctl_remote.observed.connectivity.attempt import PortRequest, Reach, exchange
 from etcdctl_remote.pki import chain
@@ -29,8 +29,8 @@ from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.renewal import renew_leaves
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.tunnels import SshTunnel
+from tests.unit.engine.preflight.host_facts import NOW, certificates, cluster
 from tests.unit.observed.certificates.tls_servers import connect_tls
-from tests.unit.preflight.host_facts import NOW, certificates, cluster
 
 N1_ADDRESS = "10.226.82.11"
 N2_ADDRESS = "10.226.82.12"

@@ -12,13 +12,13 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from etcdctl_remote.desired.inventory.model import PkiSpec
-from etcdctl_remote.etcd_api.stream import Stream
+from etcdctl_remote.etcd.api.stream import Stream
 from etcdctl_remote.observed.certificates.tls import answer
 from etcdctl_remote.observed.connectivity.attempt import PortRequest, exchange
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.tunnels import SshTunnel
-from tests.unit.preflight.host_facts import cluster
+from tests.unit.engine.preflight.host_facts import cluster
 from tests.waiting import PATIENCE
 
 

@@ -16,8 +16,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from etcdctl_remote.etcd_api.responses import LIMIT
-from etcdctl_remote.etcd_api.stream import Stream
+from etcdctl_remote.etcd.api.responses import LIMIT
+from etcdctl_remote.etcd.api.stream import Stream
 from etcdctl_remote.observed.certificates.tls import contexts
 from etcdctl_remote.observed.connectivity import wire
 from etcdctl_remote.observed.connectivity.wire import active_peers, probe_ports, request_port
@@ -26,6 +26,7 @@ from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.remote.tunnels import SshTunnel
+from tests.unit.engine.preflight.host_facts import cluster
 from tests.unit.observed.certificates.tls_servers import (
     OTHERS,
     OURS,
@@ -34,7 +35,6 @@ from tests.unit.observed.certificates.tls_servers import (
     issue_generation,
     tls_server,
 )
-from tests.unit.preflight.host_facts import cluster
 from tests.waiting import PATIENCE
 
 METRICS = """\

@@ -14,8 +14,8 @@ import pytest
 from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.etcd_api import protobuf
-from etcdctl_remote.etcd_files import wal
+from etcdctl_remote.etcd.api import protobuf
+from etcdctl_remote.etcd.files import wal
 from etcdctl_remote.observed.diagnosis.start_obstacles import missing_files
 from etcdctl_remote.observed.host.answer import parse
 from etcdctl_remote.observed.host.unit_state import WrongDataDir

@@ -16,7 +16,7 @@ from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views.reports import status_document, status_table
 from etcdctl_remote.engine.rollout.restart_member import restart_stages
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.etcd_files.wal import HardState, Tail
+from etcdctl_remote.etcd.files.wal import HardState, Tail
 from etcdctl_remote.features.backups.surviving_logs import Survivor
 from etcdctl_remote.features.recovery.from_survivor import Choice, loss_note
 from etcdctl_remote.features.recovery.lost_quorum import refuse_startable

@@ -18,10 +18,10 @@ from urllib.parse import quote
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
+from etcdctl_remote.engine.releases.acquire import acquire_for_hosts, check_availability
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.plan.steps import install
 from etcdctl_remote.plan.steps.install import InstallRelease
-from etcdctl_remote.releases.acquire import acquire_for_hosts, check_availability
 from etcdctl_remote.remote import files
 from etcdctl_remote.values.secret import Login, Secret
 from tests import exit_codes

@@ -6,10 +6,10 @@ from dataclasses import dataclass
 
 import pytest
 
+from etcdctl_remote.engine.preflight import checks
 from etcdctl_remote.engine.rollout import apply
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.host.findings import Finding, Grade
-from etcdctl_remote.preflight import checks
 from tests import exit_codes
 from tests.simulation.endings import deployed_site, node_line
 from tests.simulation.membership import MembershipWorld

@@ -19,11 +19,11 @@ import pytest
 
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.engine.connect import interface_addresses
+from etcdctl_remote.engine.connect.interface_addresses import candidates
 from etcdctl_remote.engine.session.task_policy import Mode, TaskPolicy, read_policy, upkeep_policy
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Failed, LoginFailed, Problem, Refused, Unreachable, UsageError
-from etcdctl_remote.features.connect import interface_addresses
-from etcdctl_remote.features.connect.interface_addresses import candidates
 from etcdctl_remote.plan.journal_entries import journal_path
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command

@@ -17,12 +17,12 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 from invoke.parser import Parser
 
-from etcdctl_remote.command_line.rewriting import rewrite_words
 from etcdctl_remote.console.terminal.commands import Commands
 from etcdctl_remote.errors import Unreachable
 from etcdctl_remote.features.backups import fetch
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.tasks import lab, namespace
+from etcdctl_remote.tasks.command_line.rewriting import rewrite_words
 from etcdctl_remote.tasks.runner import open_session
 from tests import exit_codes
 from tests.unit import program

@@ -1,0 +1,47 @@
+"""Advice for hosts that a task needs but cannot reach, in case one of them is lost permanently."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from copy import copy
+
+from ...errors import HostKeyRefused, LoginFailed, Problem, Unreachable, gather
+from ...observed.diagnosis.vacancies import vacancies
+from ...observed.member.matching import member_of
+from ...observed.state import ClusterState
+from ..rollout import lost_certificates
+from ..rollout.stability import SHORT_SETTLE, observe_stable
+from ..session.session import Session
+
+
+def explain_unreachable(session: Session) -> Problem:
+    """Say why hosts are unreachable, and which task works without them. The other hosts give the member list."""
+    problem = gather(session.unreachable, "connect")
+    silent = [name for name, error in session.unreachable.items() if _no_answer(error)]
+    if silent and session.fleet.hosts:
+        with suppress(Problem):
+            fixes = "; ".join(_hints(session, observe_stable(session, within=SHORT_SETTLE), silent))
+            problem = copy(problem)
+            problem.hint = "; ".join(filter(None, (problem.hint, fixes)))
+    return problem
+
+
+def _no_answer(error: Problem) -> bool:
+    """Whether the host does not respond at all. A host that refuses a login is not lost."""
+    return isinstance(error, Unreachable) and not isinstance(error, HostKeyRefused | LoginFailed)
+
+
+def _hints(session: Session, state: ClusterState, silent: list[str]) -> Iterator[str]:
+    cluster = session.cluster
+    # A vacancy pairs a lost member with a new node. Without the CA keys there is none: the node would get no certificates.
+    vacant = () if lost_certificates.ca_key_is_lost(session) else vacancies(cluster, state)
+    replacements = {vacancy.lost: vacancy.command for vacancy in vacant}
+    for name in silent:
+        if name in replacements:
+            yield f"if {name} is lost permanently, run {replacements[name]}"
+        elif state.has_quorum and member_of(cluster, state, cluster.node(name)):
+            yield (
+                f"if {name} is lost permanently, run `remove-node --name {name}`, or add a new node to the inventory "
+                f"and run `replace-node --name {name} --with NEW`"
+            )

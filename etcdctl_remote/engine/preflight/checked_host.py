@@ -1,0 +1,55 @@
+"""One host, with everything that its checks need."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+
+from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...errors import Problem
+from ...observed.host.findings import Finding, Grade
+from ...pki.generation import Generation
+from .facts import Facts
+
+MIB = 1 << 20
+GIB = 1 << 30
+
+
+@dataclass(frozen=True)
+class CheckedHost:
+    cluster: ClusterSpec
+    node: NodeSpec
+    facts: Facts
+    generation: Generation  # the cluster's certificates and token, from the certificate store
+    offset: float = 0.0
+    """Seconds by which the clock is ahead of the median of all nodes."""
+
+    @property
+    def deployed(self) -> bool:
+        """Whether it was deployed for this cluster: its marker file names the cluster, or its unit has our token."""
+        return self.facts.marker == self.cluster.name or self.facts.token == self.generation.token
+
+    @property
+    def has_member(self) -> bool:
+        """Whether a member of this cluster has its data here. If so, `deploy` must start it, as `start` would."""
+        return self.facts.runs_our_etcd or (self.deployed and self.facts.data == "member")
+
+    @property
+    def has_our_log(self) -> bool:
+        """Whether the write-ahead log here is this cluster's. It may be the only trace after the host was reinstalled."""
+        formed = self.generation.formed  # the store's record of the cluster; None if never seen running
+        return formed is not None and self.facts.wal_cluster_id == formed.cluster_id
+
+    def finding(self, check: str, result: Grade, message: str) -> Finding:
+        return Finding(self.node.name, check, result, message)
+
+
+Check = Callable[[CheckedHost], Iterable[Finding]]
+
+
+def as_finding(node: str, check: str, answer: Finding | Exception) -> Finding:
+    """Return the finding of a check that ran on a host. An exception counts as a failure of that check."""
+    if isinstance(answer, Finding):
+        return answer
+    message = answer.message if isinstance(answer, Problem) else str(answer)
+    return Finding(node, check, Grade.FAIL, message)

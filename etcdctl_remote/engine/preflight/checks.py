@@ -1,0 +1,209 @@
+"""Preflight: find everything that can make a deploy fail, before the first change."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from contextlib import AbstractContextManager, contextmanager
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from ...desired.inventory.model import ClusterSpec
+from ...errors import CommandFailed, Problem, Refused, SudoFailed, mark_unchanged, message_without_host
+from ...observed.connectivity import firewall
+from ...observed.connectivity.connections import Trial, among
+from ...observed.host.findings import Finding, Grade
+from ...pki.generation import Generation
+from ...remote.fleet import HOSTS, Fleet
+from ...remote.host import Host
+from .facts import Facts
+from .facts import ask as ask_for_facts
+from .fsync import measure
+from .host_checks import RECORDED, check_hosts
+from .latency import latency
+from .names import names
+from .network_checks import CHECK as NETWORK
+from .network_checks import network_findings
+from .network_probe import probe
+from .release import check_archives, check_offers
+from .storage import room_to_join
+from .unit import lint
+
+Sent = Callable[[int], None]  # tells the progress display that this many more items are finished
+
+
+@contextmanager
+def ignore_progress(what: str, size: int) -> Iterator[Sent]:
+    yield lambda count: None
+
+
+@dataclass(frozen=True)
+class Scope:
+    """What to check besides the hosts' facts."""
+
+    network: bool = True
+    moving: bool = False
+    """Whether running members move to other ports. The probe then listens on the ports that etcd does not use yet."""
+    disk: bool = False
+    """Measures fsync latency: takes up to 2 s and writes a temporary file."""
+    units: Collection[str] = ()
+    """Nodes on which to lint the new unit: takes 0.1 s of CPU each."""
+    joining: Mapping[str, int] = field(default_factory=dict)
+    """Bytes of the database that each of these nodes will receive."""
+    ignored: Mapping[str, Collection[str]] = field(default_factory=dict)
+    """By node: the checks that may fail without stopping the task, because the task will remove the cause."""
+    cache: Path | None = None
+    """The archive cache on this computer, for checking that the inventory's version is available."""
+    part: Callable[[str, int], AbstractContextManager[Sent]] = ignore_progress
+    """Shows the progress of a slow part, given its title and item count. Yields a callback for finished items."""
+    skips: Callable[[str], bool] = lambda check: False
+    """Says whether to leave out a check that writes a file or opens a port, as a dry run does."""
+
+
+def run(
+    cluster: ClusterSpec, generation: Generation, fleet: Fleet, scope: Scope = Scope()
+) -> tuple[Finding, ...]:
+    """Run all checks on the fleet's hosts at once: facts, units, then the network, then the disks.
+
+    A host that fails to answer is a finding.
+    """
+    with scope.part("inspect the hosts", len(fleet.hosts)) as sent:
+        facts, findings = _gather_facts(cluster, fleet, sent)
+    findings += check_hosts(cluster, generation, facts)
+    findings += names(cluster, facts)
+    for name in scope.joining.keys() & facts.keys():
+        findings += room_to_join(cluster, facts[name], scope.joining[name])
+    to_lint = {name: host for name, host in facts.items() if name in scope.units}
+    if to_lint and not scope.skips("whether systemd accepts the new unit"):
+        with scope.part("verify the systemd unit", len(to_lint)) as sent:
+            findings += lint(cluster, generation, fleet, to_lint, progress_counter(sent))
+    if scope.network and facts and not _lacks_cluster_ca(cluster, generation, facts.values()):
+        findings += _check_network(cluster, generation, fleet, facts, scope)
+    if scope.disk:
+        answering = {name: host for name, host in fleet.hosts.items() if name in facts}
+        with scope.part("measure the disks", len(answering)) as sent:
+            findings += measure(cluster, replace(fleet, hosts=answering), progress_counter(sent))
+    if scope.cache and cluster.release.from_distribution:
+        findings += check_offers(cluster, fleet, facts)
+    elif scope.cache:
+        findings += check_archives(cluster, facts.values(), scope.cache)
+    order = {node.name: number for number, node in enumerate(cluster.nodes)}
+    return tuple(sorted(dict.fromkeys(findings), key=lambda finding: order.get(finding.node, len(order))))
+
+
+def _check_network(
+    cluster: ClusterSpec, generation: Generation, fleet: Fleet, facts: Mapping[str, Facts], scope: Scope
+) -> list[Finding]:
+    """Test the connections between the hosts of `facts`, and judge their round-trip times."""
+    facts = {
+        name: replace(host_facts, etcd_on_other_ports=scope.moving) for name, host_facts in facts.items()
+    }
+    with scope.part("test the connections between the hosts", len(list(among(cluster, facts)))) as sent:
+        probed = probe(cluster, generation, fleet, facts, progress_counter(sent), scope.skips)
+    facts = _with_firewalls(fleet, facts, probed.trials)
+    return [*network_findings(cluster, generation, facts, probed), *latency(cluster, probed.trips)]
+
+
+def _lacks_cluster_ca(cluster: ClusterSpec, generation: Generation, facts: Iterable[Facts]) -> bool:
+    """Whether hosts are members, but our CAs are new because the store was empty. Members would then reject the probe."""
+    return generation.new_authorities and any(host_facts.marker == cluster.name for host_facts in facts)
+
+
+def failed_checks(findings: Iterable[Finding]) -> tuple[Finding, ...]:
+    """Return the failures. Each makes a deploy pointless or unsafe."""
+    return tuple(finding for finding in findings if finding.result is Grade.FAIL)
+
+
+def refuse_failing(
+    cluster: ClusterSpec,
+    generation: Generation,
+    fleet: Fleet,
+    scope: Scope = Scope(),
+    cleared: Collection[str] = (),
+    leaving: Collection[str] = (),
+) -> tuple[Finding, ...]:
+    """Run the checks that can forbid a deploy; Refused lists every failure of every node at once.
+
+    A caller may turn off `scope.network` if healthy members prove that it works. The data check is ignored for
+    `cleared` nodes, whose data is about to be moved aside. For nodes that are `leaving`, only the network check counts.
+    """
+    findings = run(cluster, generation, fleet, scope)
+    failures = [
+        finding
+        for finding in failed_checks(findings)
+        if finding.check not in scope.ignored.get(finding.node, ())
+        and not _is_ignored(finding, cleared, leaving)
+    ]
+    if failures:
+        by_node: dict[str, list[str]] = {}
+        for finding in failures:
+            by_node.setdefault(finding.node, []).append(f"{finding.check}: {finding.message}")
+        raise mark_unchanged(
+            Refused(
+                f"{cluster.name} cannot be deployed because host checks failed",
+                "fix the problems listed above; `check` shows the results of all checks",
+                {node: "\n      ".join(messages) for node, messages in by_node.items()},
+            )
+        )
+    return findings
+
+
+def _is_ignored(failure: Finding, cleared: Collection[str], leaving: Collection[str]) -> bool:
+    """Whether a failed check does not forbid the deploy; see `refuse_failing`."""
+    if failure.check == RECORDED:  # sudo logs its input; a plan that uploads keys checks that itself
+        return True
+    if failure.check == "data" and failure.node in cleared:
+        return True
+    return failure.node in leaving and failure.check != NETWORK
+
+
+def _with_firewalls(fleet: Fleet, facts: Mapping[str, Facts], trials: Iterable[Trial]) -> dict[str, Facts]:
+    """Read the firewall rules at both ends of each blocked connection."""
+    blocked = [trial.conn for trial in trials if trial.outcome in ("refused", "lost")]
+    ends = [end for conn in blocked for end in (conn.target, conn.source)]
+    rules = firewall.read_rules(fleet, ends) if ends else {}
+    return {
+        name: replace(host_facts, rules=rules.get(name, host_facts.rules))
+        for name, host_facts in facts.items()
+    }
+
+
+def progress_counter(sent: Sent) -> Callable[[], None]:
+    """Return a thread-safe callback that reports one finished item."""
+    lock = threading.Lock()
+
+    def count_one() -> None:
+        with lock:
+            sent(1)
+
+    return count_one
+
+
+def _gather_facts(cluster: ClusterSpec, fleet: Fleet, sent: Sent) -> tuple[dict[str, Facts], list[Finding]]:
+    """Collect every host's facts. A host that denies root or does not respond becomes a finding."""
+    count_host = progress_counter(sent)
+
+    def ask(host: Host) -> Facts:
+        try:
+            return ask_for_facts(cluster, cluster.node(host.name), host)
+        finally:
+            count_host()
+
+    answers = fleet.spread(fleet.hosts, ask, HOSTS)  # in parallel; by host, the result or the exception
+    facts = {name: answer for name, answer in answers.items() if isinstance(answer, Facts)}
+    failures = [_failure(name, answer) for name, answer in answers.items() if isinstance(answer, Exception)]
+    return facts, failures
+
+
+def _failure(node: str, error: Exception) -> Finding:
+    if not isinstance(error, Problem):
+        text = str(error) if isinstance(error, ValueError) else f"{type(error).__name__}: {error}"
+        return Finding(node, "facts", Grade.FAIL, text)
+    if isinstance(error, CommandFailed):
+        check = "facts"
+    elif isinstance(error, SudoFailed):
+        check = "sudo"
+    else:
+        check = "ssh"
+    fix = f" → {error.hint}" if error.hint else ""
+    return Finding(node, check, Grade.FAIL, message_without_host(node, error) + fix)

@@ -1,0 +1,68 @@
+"""Measure what etcd waits for at every write: fdatasync on the data disk, without fio.
+
+`dd` writes one entry after the other into a preallocated file, each followed by fdatasync, and
+prints the time from opening the file to the end of the sync. That time does not include the start of `dd`.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Callable, Sequence
+
+from ... import scripts
+from ...desired.inventory.model import ClusterSpec
+from ...errors import CommandFailed, TimedOut
+from ...observed.host.findings import Finding, Grade
+from ...remote.fleet import HOSTS, Fleet
+from ...remote.host import Command, Host
+from .checked_host import as_finding
+
+WRITES = 100
+SIZE = 2300
+"""Bytes in one write: what etcd's WAL writes on average (etcd's documentation, `fio`)."""
+SECONDS = 2.0
+"""The probe stops after this time, even if it made only a few writes."""
+GOAL_MS = 10.0
+"""Milliseconds at the 99th percentile, etcd's own goal (op-guide, "disk_wal_fsync_duration")."""
+
+
+def command(path: str) -> Command:
+    """Build the probe for the file system of `path`. It writes, and removes what it wrote."""
+    args = (path, str(WRITES), str(SIZE), str(int(SECONDS * 1e9)))  # the last in nanoseconds
+    return Command(scripts.load("preflight/fsync"), args, about=f"measure fdatasync at {path}", timeout=30)
+
+
+def read(output: str) -> list[float]:
+    """Read milliseconds from dd's `2300 bytes (2.3 kB, 2.2 KiB) copied, 0.000123 s, 18 MB/s`."""
+    took = re.findall(r"copied, ([0-9.e-]+) s", output)
+    return sorted(float(seconds) * 1000 for seconds in took)
+
+
+def measure(cluster: ClusterSpec, fleet: Fleet, on_done: Callable[[], None] = lambda: None) -> list[Finding]:
+    """Measure the WAL's disk on every node, one finding each; `on_done` is called after each."""
+    path = cluster.paths.wal or cluster.paths.data
+
+    def measure_host(host: Host) -> Finding:
+        try:
+            return speed_finding(host.name, path, read(host.run(command(path)).text))
+        except (CommandFailed, TimedOut) as problem:
+            return Finding(host.name, "fsync", Grade.WARN, f"cannot be measured: {problem.message}")
+        finally:
+            on_done()
+
+    answers = fleet.spread(fleet.hosts, measure_host, HOSTS)
+    return [as_finding(name, "fsync", answer) for name, answer in answers.items()]
+
+
+def speed_finding(node: str, path: str, write_times: Sequence[float]) -> Finding:
+    """Compare the 99th percentile with etcd's goal. A slow disk is only a warning."""
+    if not write_times:
+        return Finding(node, "fsync", Grade.WARN, f"cannot be measured: no write to {path} finished in time")
+    nearest_rank = math.ceil(0.99 * len(write_times))
+    percentile = sorted(write_times)[nearest_rank - 1]
+    measured = f"99 % of {len(write_times)} fdatasync writes at {path} took at most {percentile:.3g} ms"
+    if percentile <= GOAL_MS:
+        return Finding(node, "fsync", Grade.PASS, f"{measured} (etcd recommends at most {GOAL_MS:g} ms)")
+    advice = f"etcd recommends at most {GOAL_MS:g} ms: put {path} on a dedicated SSD (`paths.wal` can be another disk)"
+    return Finding(node, "fsync", Grade.WARN, f"{measured}; {advice}")

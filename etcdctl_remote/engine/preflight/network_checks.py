@@ -1,0 +1,248 @@
+"""Turn the network probe's results into findings: what works, what is blocked, and where. Pure.
+
+The *dialler* of a connection is the node that opens it, and the *acceptor* its target. A `Trial` is one tested
+connection. It was blocked if its outcome is "refused" or "lost" (no response); `Trial.outcome` lists the others.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+
+from ...desired.etcd.settings import SKIP_SAN
+from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...observed.connectivity.connections import Connection, Trial
+from ...observed.connectivity.firewall import (
+    SAVE_RULES_ADVICE,
+    HostRules,
+    advise_without_rule,
+    opening_commands,
+)
+from ...observed.connectivity.sockets import Source, is_admitted
+from ...observed.host.findings import Finding, Grade
+from ...pki.generation import Generation
+from ...pki.profiles import Kind
+from .facts import Facts
+from .names import explain_by_address, explain_by_name
+from .network_probe import Probe
+
+CHECK = "network"
+UNREADABLE_CERTIFICATE = "ALERT_INTERNAL_ERROR"
+"""OpenSSL's name for the alert of an etcd that cannot read its own certificate, which it reads at each handshake."""
+_REJECTED = ("ALERT_UNKNOWN_CA", "ALERT_BAD_CERTIFICATE")
+
+
+def network_findings(
+    cluster: ClusterSpec, generation: Generation, facts: Mapping[str, Facts], probe: Probe
+) -> list[Finding]:
+    """Turn a probe into findings: one for each blocked port, wrong address or wrong certificate."""
+    problems = [
+        *blocked_findings(cluster, facts, probe.trials),
+        *handshake_findings(trial for trial in probe.trials if not _awaits_signature(generation, trial)),
+        *_source_findings(cluster, generation, probe),
+        *_untested_findings(cluster, facts, probe),
+    ]
+    affected = {finding.node for finding in problems}
+    tried = {trial.conn.source for trial in probe.trials}
+    passed = [name for name in facts if name not in affected and name in tried]
+    return [*(_pass_finding(name, probe) for name in passed), *problems]
+
+
+def _awaits_signature(generation: Generation, trial: Trial) -> bool:
+    """Whether a member rejected a new node's placeholder certificate. That is expected until the real one is signed."""
+    kind = Kind.PEER if trial.conn.kind == "peer" else Kind.CLIENT
+    slot = (trial.conn.source, kind)  # names the dialler's certificate
+    return (
+        slot in generation.pending_requests
+        and slot not in generation.credentials_in_use
+        and trial.reason.endswith(_REJECTED)
+    )
+
+
+def _pass_finding(node: str, probe: Probe) -> Finding:
+    """For a node whose connections all work, say which nodes it reaches and with which source address."""
+    outgoing = [trial for trial in probe.trials if trial.conn.source == node and trial.conn.target != node]
+    reached = dict.fromkeys(trial.conn.target for trial in outgoing if trial.outcome in ("tls", "connected"))
+    handshakes = dict.fromkeys(trial.conn.target for trial in outgoing if trial.outcome == "tls")
+    sources = [source for (dialler, _), source in probe.sources.items() if dialler == node]
+    addresses = {str(address) for source in sources for address in source.addresses}
+    where = f"both ports of {' '.join(reached)}" if reached else "its own client port"
+    if len(handshakes) == len(reached):
+        where += " over TLS"
+    elif handshakes:
+        where += f", {' '.join(handshakes)} over TLS"
+    if addresses:
+        where += f", seen as {', '.join(sorted(addresses))}"
+    return Finding(node, CHECK, Grade.PASS, f"reaches {where}")
+
+
+# -- blocked ---------------------------------------------------------------------------------
+
+
+def blocked_findings(
+    cluster: ClusterSpec, facts: Mapping[str, Facts], trials: Iterable[Trial]
+) -> Iterator[Finding]:
+    """Report blocked connections: first those that a wrong address or name explains, then the others, grouped by port."""
+    explanations = {
+        trial: explain_by_address(cluster, facts, trial.conn) or explain_by_name(cluster, facts, trial.conn)
+        for trial in trials
+        if trial.outcome in ("refused", "lost")
+    }
+    yield from dict.fromkeys(filter(None, explanations.values()))
+    unexplained = [trial for trial, explanation in explanations.items() if not explanation]
+    commands = _firewall_commands(cluster, facts, [trial.conn for trial in unexplained])
+    groups: dict[tuple[str, int, str, str], list[Connection]] = {}
+    for trial in unexplained:
+        key = (trial.conn.target, trial.conn.port, trial.outcome, trial.reason)
+        groups.setdefault(key, []).append(trial.conn)
+    for (target, port, outcome, error), conns in groups.items():
+        sources = [cluster.node(conn.source) for conn in conns]
+        who = ", ".join(f"{node.name} ({node.bind_address})" for node in sources)
+        effect = (
+            "drops the packets"
+            if outcome == "lost"
+            else "rejects the connection, or the address belongs to another machine"
+        )
+        text = (
+            f"port {port} of {target} ({conns[0].host}) cannot be reached from {who}: {error.lower()}; a firewall "
+            f"{effect}. "
+        )
+        for node, hint in _opening_hints(cluster, facts, conns, commands).items():
+            yield Finding(node, CHECK, Grade.FAIL, text + hint)
+
+
+def _opening_hints(
+    cluster: ClusterSpec,
+    facts: Mapping[str, Facts],
+    conns: Sequence[Connection],
+    commands: Mapping[str, Sequence[str]],
+) -> dict[str, str]:
+    """Say how to open a port, for each host that may block `conns`. Its hint has all its `commands`, for other ports too."""
+    if not (nodes := _firewall_commands(cluster, facts, conns)):
+        target = conns[0].target
+        sources = [cluster.node(conn.source).bind_address for conn in conns]
+        services = _host_rules(cluster, facts, target).rules.services
+        return {target: advise_without_rule(target, services, sources, conns[0].port)}
+    return {node: f"On {node}: `{'; '.join(commands[node])}`; {SAVE_RULES_ADVICE}" for node in nodes}
+
+
+def _firewall_commands(
+    cluster: ClusterSpec, facts: Mapping[str, Facts], conns: Iterable[Connection]
+) -> dict[str, list[str]]:
+    """List by host the commands that allow these connections in each firewall chain that may block them."""
+    by_node: dict[str, dict[str, None]] = {}
+    for conn in conns:
+        source = _host_rules(cluster, facts, conn.source)
+        target = _host_rules(cluster, facts, conn.target)
+        for node, command in opening_commands(source, target, conn.port):
+            by_node.setdefault(node, {})[command] = None
+    return {node: list(commands) for node, commands in by_node.items()}
+
+
+def _host_rules(cluster: ClusterSpec, facts: Mapping[str, Facts], name: str) -> HostRules:
+    host_facts = facts.get(name)
+    address = cluster.node(name).bind_address
+    if host_facts is None:
+        return HostRules(name, address)
+    return HostRules(name, address, host_facts.rules)
+
+
+# -- the wrong end ---------------------------------------------------------------------------
+
+
+def handshake_findings(trials: Iterable[Trial]) -> Iterator[Finding]:
+    """Find connections that reach another process, or an etcd whose certificates are rejected."""
+    for trial in trials:
+        if trial.outcome == "certificate" and UNREADABLE_CERTIFICATE in trial.reason.upper():
+            text = (
+                f"{trial.conn}: etcd responds without a certificate: its certificate files on {trial.conn.target} are "
+                "missing or unreadable. Do not restart it. Run `deploy` to restore them"
+            )
+            yield Finding(trial.conn.source, CHECK, Grade.FAIL, text)
+        elif trial.outcome == "certificate":
+            text = (
+                f"{trial.conn}: TLS failed: {trial.reason}. Another machine, another process or an etcd with other "
+                f"certificates responds there: check nodes.{trial.conn.target} in the inventory, and `ss -ltnp` on that host"
+            )
+            yield Finding(trial.conn.source, CHECK, Grade.FAIL, text, tls=True)
+        elif trial.outcome == "broken":
+            text = (
+                f"{trial.conn}: connected, but {trial.reason}: something between the hosts accepts connections "
+                "but does not forward the data (a proxy, a load balancer, or an MTU problem)"
+            )
+            yield Finding(trial.conn.source, CHECK, Grade.FAIL, text)
+
+
+# -- the wrong source ------------------------------------------------------------------------
+
+
+def _source_findings(cluster: ClusterSpec, generation: Generation, probe: Probe) -> Iterator[Finding]:
+    """Compare each node's source address with its peer certificate, by etcd's own rule."""
+    for name in dict.fromkeys(dialler for dialler, _ in probe.sources):
+        names = generation.leaf(name, Kind.PEER).names
+        acceptors_by_address: dict[str, list[str]] = {}
+        for (dialler, acceptor), source in probe.sources.items():
+            if dialler == name and not _skips_address_check(cluster.node(acceptor)):
+                for address in _rejected_addresses(source, names, probe, acceptor):
+                    acceptors_by_address.setdefault(address, []).append(acceptor)
+        for address, acceptors in acceptors_by_address.items():
+            certain = all(probe.sources[name, acceptor].certain for acceptor in acceptors)
+            certified = ", ".join(sorted(san for san in names if not san.startswith("urn:")))
+            text = (
+                f"{', '.join(acceptors)} {'sees' if len(acceptors) == 1 else 'see'} {name} as {address}"
+                f"{'' if certain else ' (uncertain)'}, which is not in its peer certificate ({certified}), so etcd "
+                f"would reject its connections. The cause is NAT or another interface: "
+                f"set `nodes.{name}.names: [{address}]`, "
+                "or fix the route or `address`"
+            )
+            yield Finding(name, CHECK, Grade.FAIL if certain else Grade.WARN, text)
+
+
+def _rejected_addresses(source: Source, names: Iterable[str], probe: Probe, acceptor: str) -> list[str]:
+    """List the source addresses that the acceptor's etcd would reject for a certificate with these names."""
+    resolved = probe.resolved.get(acceptor, frozenset())
+    return sorted(
+        str(address) for address in source.addresses if not is_admitted(address, tuple(names), resolved)
+    )
+
+
+def _skips_address_check(node: NodeSpec) -> bool:
+    return any(node.settings.get(flag) == "true" for flag in SKIP_SAN)
+
+
+# -- not probed ------------------------------------------------------------------------------
+
+
+def _untested_findings(cluster: ClusterSpec, facts: Mapping[str, Facts], probe: Probe) -> Iterator[Finding]:
+    ports = {"client": cluster.ports.client, "peer": cluster.ports.peer}
+    for (node, kind), why in probe.unprobed.items():
+        text = f"port {ports[kind]} cannot be tested: {why}"
+        yield Finding(node, CHECK, Grade.WARN, text)
+    for node, why in probe.table_errors.items():
+        text = f"the source addresses of connections from and to this host cannot be checked: {why}"
+        yield Finding(node, CHECK, Grade.WARN, text)
+    for absent in cluster.nodes:
+        if absent.name not in facts:
+            text = "cannot be tested: the host could not be inspected"
+            yield Finding(absent.name, CHECK, Grade.WARN, text)
+    yield from _warnings(
+        probe,
+        "waiting",
+        "etcd has the port open but does not respond yet (it waits for a quorum, or it hangs)",
+    )
+    yield from _warnings(probe, "tcp", "connected, but TLS cannot be tested: sshd forbids forwarding")
+    for trial in probe.trials:
+        if trial.outcome == "unknown":
+            yield Finding(
+                trial.conn.source, CHECK, Grade.WARN, f"{trial.conn} cannot be tested: {trial.reason}"
+            )
+
+
+def _warnings(probe: Probe, outcome: str, text: str) -> Iterator[Finding]:
+    """Give one warning for each source node, naming all its connections with this outcome."""
+    trials_by_source: dict[str, list[Trial]] = {}
+    for trial in probe.trials:
+        if trial.outcome == outcome:
+            trials_by_source.setdefault(trial.conn.source, []).append(trial)
+    for source, trials in trials_by_source.items():
+        targets = ", ".join(f"{trial.conn.target}:{trial.conn.port}" for trial in trials)
+        yield Finding(source, CHECK, Grade.WARN, f"to {targets}: {text}")

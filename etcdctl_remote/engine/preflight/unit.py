@@ -1,0 +1,85 @@
+"""Lint the unit that a deploy would write, on its host, before anything is changed there."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+
+from ...desired.etcd.release import arch_of
+from ...desired.host import build_host_spec, service
+from ...desired.host.build_host_spec import Membership, host_spec
+from ...desired.host.spec import Platform
+from ...desired.inventory.model import ClusterSpec
+from ...desired.layout import Layout
+from ...errors import CommandFailed, TimedOut
+from ...observed.host.findings import Finding, Grade
+from ...pki.generation import Generation
+from ...remote import units
+from ...remote.fleet import HOSTS, Fleet
+from ...remote.host import Host
+from ...values import untrusted
+from .checked_host import as_finding
+from .facts import Facts
+
+
+def customised_nodes(cluster: ClusterSpec, nodes: Collection[str]) -> tuple[str, ...]:
+    """Keep the nodes whose unit the inventory customises. The default unit is known to be good."""
+    return tuple(
+        node.name
+        for node in cluster.nodes
+        if node.name in nodes and build_host_spec.is_customised(cluster, node)
+    )
+
+
+def lint(
+    cluster: ClusterSpec,
+    generation: Generation,
+    fleet: Fleet,
+    facts: Mapping[str, Facts],
+    on_done: Callable[[], None] = lambda: None,
+) -> list[Finding]:
+    """Lint the unit on each host that has systemd-analyze, and return one finding each. `on_done` follows each host."""
+
+    def lint_host(host: Host) -> Finding:
+        try:
+            text = _render_unit(cluster, generation, facts[host.name])
+            output = host.run(units.lint(cluster.paths.etcd, service.LINES), text).text
+        except (CommandFailed, TimedOut) as problem:
+            return _failure_finding(host.name, problem)
+        finally:
+            on_done()
+        return _success_finding(host.name, facts[host.name].systemd, output.splitlines())
+
+    lintable_hosts = {
+        name: fleet.hosts[name]
+        for name, host_facts in facts.items()
+        if host_facts.init == "systemd" and "systemd-analyze" not in host_facts.missing_commands
+    }
+    answers = fleet.spread(lintable_hosts, lint_host, HOSTS)
+    return [as_finding(name, "unit", answer) for name, answer in answers.items()]
+
+
+def _success_finding(node: str, systemd: int | None, output: Collection[str]) -> Finding:
+    """Report what systemd ignores. An output line is `/DROP-IN: REMARK`, or `without OPTION=VALUE` for one of our lines."""
+    if ignored := [untrusted.line(line) for line in output if line.startswith("/")]:
+        return Finding(node, "unit", Grade.WARN, f"systemd ignores lines of a drop-in: {'; '.join(ignored)}")
+    unsupported = [line.removeprefix(units.WITHOUT).partition("=")[0] for line in output if line]
+    if unsupported:
+        options = untrusted.line(", ".join(dict.fromkeys(unsupported)))
+        text = f"systemd {systemd} does not support {options}: etcd runs without them"
+        return Finding(node, "unit", Grade.PASS, text)
+    return Finding(node, "unit", Grade.PASS, "systemd accepts the unit")
+
+
+def _failure_finding(node: str, problem: CommandFailed | TimedOut) -> Finding:
+    if isinstance(problem, CommandFailed) and problem.exit_status == units.BAD_UNIT:
+        output = untrusted.line("; ".join(problem.stderr.strip().split("\n")))
+        return Finding(node, "unit", Grade.FAIL, f"{output} → {units.FIX}")
+    return Finding(node, "unit", Grade.WARN, f"cannot be verified: {problem.message}")
+
+
+def _render_unit(cluster: ClusterSpec, generation: Generation, host_facts: Facts) -> bytes:
+    """Render the unit of a first deploy. Later units have the same lines with other values, so one lint covers them."""
+    node = cluster.node(host_facts.node)
+    membership = Membership(generation.token, "new", generation.node_files(node.name))
+    spec = host_spec(cluster, node, membership, Platform(arch_of(host_facts.machine) or "amd64"))
+    return next(file.data for file in spec.files if file.path == Layout.UNIT)

@@ -1,0 +1,34 @@
+"""*Traces*: what a change leaves on the hosts until it has finished, such as a note or mixed versions. Pure.
+
+A task looks for unfinished changes only after it has seen such a trace, so the common case costs no round trip.
+"""
+
+from __future__ import annotations
+
+from ...desired.inventory.model import ClusterSpec, Version
+from ...desired.layout import Layout
+from ...observed.state import ClusterState, Data
+from ...plan.version_conditions import downgrade_target
+from . import restore_state
+from .checks.release import version_of
+
+
+def trace_paths(cluster: ClusterSpec) -> tuple[str, ...]:
+    """Return the paths that an observation needs to show all traces."""
+    return cluster.paths.restore_note, Layout.PENDING_CHANGE, cluster.paths.etcd
+
+
+def versions_on_hosts(cluster: ClusterSpec, state: ClusterState) -> dict[str, Version]:
+    """Return the version of each member, also of one that has lost its data: its marker file shows that it was a member."""
+    members = (host for host in state.hosts.values() if host.marker or host.data is Data.MEMBER)
+    return {host.node: version for host in members if (version := version_of(cluster.paths.etcd, host))}
+
+
+def has_traces(cluster: ClusterSpec, state: ClusterState) -> bool:
+    return bool(
+        restore_state.unfinished_note(cluster, state)
+        or any(host.old_unit or Layout.PENDING_CHANGE in host.paths for host in state.hosts.values())
+        or any(member.learner for member in state.members)
+        or len(set(versions_on_hosts(cluster, state).values())) > 1
+        or downgrade_target(state)
+    )

@@ -1,0 +1,1 @@
+"""etcd's own formats: its API, and the files of a member."""

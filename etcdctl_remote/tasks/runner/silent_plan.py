@@ -1,0 +1,36 @@
+"""Ask what `plan` would say, without showing it. Only observes."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ...engine.session.consent import Consent
+from ...engine.session.session import Guards, Session
+from ...engine.session.task_policy import PLAN
+from ...engine.session.user_interface import UserInterface
+from ...errors import Problem
+from ...features.deploy.deploy import deploy
+from .parts import run_with_parts
+
+
+class _Nobody:
+    """The `Asker` of a dry run, which asks nothing."""
+
+    present = False
+
+    def confirm(self, question: str) -> bool:
+        return False
+
+    def confirm_by_name(self, cluster: str, cost: str) -> bool:
+        return False
+
+
+def is_converged(session: Session) -> bool:
+    """Whether a deploy would have nothing to do. False if it would be refused."""
+    silent = replace(session, ui=UserInterface(), journal=None, guards=Guards())
+    consent = Consent(lambda plan: None, _Nobody(), dry_run=True)
+    try:
+        plan = run_with_parts(silent, consent, PLAN, deploy)
+    except Problem:
+        return False
+    return not (plan or plan.incomplete)
