@@ -94,7 +94,7 @@ def adopt(
 
 
 def _look(flags: ChangeFlags, request: LookRequest) -> None:
-    from ..console.views.adoption import survey_document, survey_table
+    from ..features.adoption.views import survey_document, survey_table
     from ..features.adoption.write_inventory import write_from_hosts
 
     path = Path(flags.inventory or DEFAULT).expanduser()
@@ -106,7 +106,7 @@ def _look(flags: ChangeFlags, request: LookRequest) -> None:
 
 
 def _look_attached(flags: ChangeFlags, cluster: ClusterSpec, password: Passphrase) -> None:
-    from ..console.views.adoption import survey_document, survey_table
+    from ..features.adoption.views import survey_document, survey_table
     from ..features.adoption.write_inventory import rewrite_attached
 
     out = screen(flags.output)

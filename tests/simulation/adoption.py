@@ -14,9 +14,7 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.features.adoption import installation_checks, read_hosts
 from etcdctl_remote.features.adoption.describe import merge_members
 from etcdctl_remote.features.adoption.inventory_yaml import inventory_text
-from etcdctl_remote.observed.host.file_state import PathState
-from etcdctl_remote.observed.host.foreign import Foreign
-from etcdctl_remote.plan.steps.adoption import (
+from etcdctl_remote.features.adoption.steps import (
     BeginRecord,
     CopyRelease,
     EndRecord,
@@ -24,6 +22,8 @@ from etcdctl_remote.plan.steps.adoption import (
     RestorePrograms,
     TakeOver,
 )
+from etcdctl_remote.observed.host.file_state import PathState
+from etcdctl_remote.observed.host.foreign import Foreign
 from etcdctl_remote.tasks import adoption
 from tests.simulation.fake_hosts import command_result
 from tests.simulation.machine import DATA, MARKER, Machine

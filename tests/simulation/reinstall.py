@@ -11,12 +11,12 @@ from datetime import UTC, datetime
 from etcdctl_remote import scripts
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
 from etcdctl_remote.etcd.files.wal import HardState, Tail
+from etcdctl_remote.features.adoption.steps import RetireUnit
 from etcdctl_remote.features.backups.surviving_logs import FIRST_FILE, Survivor
 from etcdctl_remote.features.deploy import empty_members, other_units
 from etcdctl_remote.features.deploy.other_units import OtherEtcd
 from etcdctl_remote.observed.host.foreign import Foreign
 from etcdctl_remote.observed.state import Data
-from etcdctl_remote.plan.steps.adoption import RetireUnit
 from etcdctl_remote.plan.steps.data import MoveAside
 from etcdctl_remote.plan.steps.node import InstallUnit, StartEtcd, StopEtcd
 from etcdctl_remote.remote.runners import Unit

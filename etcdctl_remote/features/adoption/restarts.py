@@ -14,7 +14,7 @@ from ...plan import conditions
 from ...plan.permit import planned_permit
 from ...plan.quorum_gate import Act, Intent
 from ...plan.step import Gate, Stage, Step
-from ...plan.steps.adoption import GiveBack, TakeOver
+from .steps import GiveBack, TakeOver
 
 
 def take_over_stage(spec: HostSpec, unit: str, state: ClusterState, repaired: Collection[str] = ()) -> Stage:

@@ -38,7 +38,6 @@ from ...pki.generation import Generation
 from ...pki.keyring import Passphrase
 from ...plan.reconcile import write_steps
 from ...plan.step import Plan, Stage, Step
-from ...plan.steps.adoption import BeginRecord, CopyRelease, LinkLog, SecureReleases
 from ...plan.steps.install import InstallRelease
 from ...plan.steps.node import CreateUser, Remove
 from ...values.quantities import pluralize
@@ -57,6 +56,7 @@ from .host_progress import (
 from .read_hosts import RunningMembers, survey
 from .restarts import give_back_stage, take_over_stage
 from .running_etcd import RunningEtcd
+from .steps import BeginRecord, CopyRelease, LinkLog, SecureReleases
 
 BACKUP_NOTE = "a backup with a test restore is taken before the first member restarts"
 OLD_INSTALLER_WARNING = (

@@ -23,7 +23,6 @@ from ...errors import Refused, mark_unchanged
 from ...observed.host.disk import hidden_data
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.step import Plan, Stage, Step
-from ...plan.steps.adoption import EndRecord, RestorePrograms
 from ...plan.steps.node import Remove
 from ...values.codes import Coded
 from . import login
@@ -41,6 +40,7 @@ from .host_progress import (
     unit_digest,
 )
 from .restarts import give_back_stage
+from .steps import EndRecord, RestorePrograms
 
 
 def undo(session: Session, consent: Consent) -> Plan:

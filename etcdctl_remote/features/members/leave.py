@@ -15,7 +15,6 @@ from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...desired.layout import Layout
 from ...engine.rollout import membership, pending_change
-from ...engine.rollout.old_units import replace_old_unit
 from ...engine.rollout.restart_member import hand_over_stages, require_runner
 from ...engine.rollout.uninstall import uninstall_steps
 from ...engine.session.ownership import identity_of, may_change
@@ -33,6 +32,7 @@ from ...plan.quorum_gate import Act, Intent
 from ...plan.step import Gate, Stage, StageKind, Step
 from ...plan.steps.membership import RemoveMember
 from ...plan.steps.node import StopEtcd
+from ..adoption.old_units import replace_old_unit
 from .target import Target
 
 

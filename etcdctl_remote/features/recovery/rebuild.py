@@ -24,7 +24,6 @@ from ...engine.installation.interface import Installation, MemberSettings
 from ...engine.rollout import pending_change
 from ...engine.rollout.checks.left_behind import v2_dangers
 from ...engine.rollout.host_notes import stamp_of
-from ...engine.rollout.old_units import replace_old_unit, with_our_units
 from ...engine.rollout.restart_member import require_runner, start_steps, stop_all_stages
 from ...engine.rollout.restore_state import RestoreNote
 from ...engine.rollout.stability import observe_stable
@@ -39,6 +38,7 @@ from ...plan.steps.edit_snapshot import EditSnapshot
 from ...plan.steps.node import Remove
 from ...plan.steps.restore import PREPARED, Places, PrepareData, SwapData
 from ...values.secret import Login
+from ..adoption.old_units import replace_old_unit, with_our_units
 from ..backups.surviving_logs import Survivor, plan_snapshot, version_on
 from ..deploy.start_stop import DEADLINE
 from ..patroni.old_keys import OldKeys

@@ -11,11 +11,11 @@ from ...desired.layout import Layout
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.permit import permit_to_stop_all
 from ...plan.step import Plan, Stage, Step
-from ...plan.steps.adoption import LinkLog, RetireUnit
 from ...plan.steps.data import MoveAside
 from ...plan.steps.node import StartEtcd, StopEtcd
 from ...remote.runners import Unit
 from ..adoption.host_progress import program_paths
+from ..adoption.steps import LinkLog, RetireUnit
 from ..deploy.other_units import OtherEtcd
 from .obstacles import ExaminedEtcd
 

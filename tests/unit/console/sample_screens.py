@@ -14,7 +14,6 @@ from etcdctl_remote.console.run import plans
 from etcdctl_remote.console.run.copies import copies_table
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views import (
-    adoption,
     alarms,
     attached,
     audit,
@@ -37,6 +36,7 @@ from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
 from etcdctl_remote.engine.installation.discovery.locate import Located
+from etcdctl_remote.features.adoption import views as adoption
 from etcdctl_remote.features.adoption.write_inventory import FoundCluster
 from etcdctl_remote.features.attach.attach import AttachResult
 from etcdctl_remote.features.backups.list import Listings, StoreListing

@@ -19,7 +19,7 @@ SHOW = "MainPID=7\nFragmentPath=/etc/systemd/system/etcd.service\nExecStart={ pa
 
 
 def script_output(**changed):
-    """Return what `attach/find.sh` and `adoption/describe.sh` print for one plain member."""
+    """Return what `attach/find.sh` and `adoption/scripts/describe.sh` print for one plain member."""
     facts = {
         "program": "/usr/bin/etcd",
         "unit": "etcd.service",

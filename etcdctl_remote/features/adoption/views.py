@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from ...features.adoption.write_inventory import FoundCluster
-from ..terminal.tables import Cell, Table
+from ...console.terminal.tables import Cell, Table
+from .write_inventory import FoundCluster
 
 
 def survey_table(survey: FoundCluster, *, written: bool) -> Table:

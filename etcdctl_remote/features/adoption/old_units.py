@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from ...observed.state import ClusterState, HostState
-from ...plan.steps.adoption import ReplaceOldUnit
+from .steps import ReplaceOldUnit
 
 
 def replace_old_unit(host: HostState) -> Iterator[ReplaceOldUnit]:

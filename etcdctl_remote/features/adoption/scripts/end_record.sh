@@ -1,5 +1,5 @@
 #!/bin/sh
-# Undo `adoption/secure.sh` and `adoption/link_log.sh`, and remove the record.
+# Undo `adoption/scripts/secure.sh` and `adoption/scripts/link_log.sh`, and remove the record.
 # Arguments: $1 the record, $2 the directory of our releases, $3 the adopted `wal-dir`, or nothing.
 # Writes: owner and mode of $2, or removes it if it is empty; removes the link, the record, and its parent if that is empty.
 

@@ -10,11 +10,11 @@ from dataclasses import dataclass
 from ... import scripts
 from ...desired.layout import Layout
 from ...errors import CommandFailed
+from ...plan.quorum_gate import Act, Intent
+from ...plan.step import Progress
+from ...plan.steps.install import FORBIDDEN, advise_allowing
+from ...plan.traits import GivesUpHost, TakesOverMember
 from ...remote.host import Command, Host
-from ..quorum_gate import Act, Intent
-from ..step import Progress
-from ..traits import GivesUpHost, TakesOverMember
-from .install import FORBIDDEN, advise_allowing
 
 
 @dataclass(frozen=True)

@@ -24,8 +24,7 @@ from etcdctl_remote.observed.clients import plain_clients
 from etcdctl_remote.observed.host.answer import read_encoded_values
 from etcdctl_remote.scripts import sections
 from tests.shells import runs
-
-from .programs import SILENT_SUCCESS
+from tests.unit.scripts.programs import SILENT_SUCCESS
 
 # Exit codes of the scripts.
 UNUSABLE_ETCD = 65
