@@ -54,13 +54,13 @@ def attach(
 
     Example: `etcdctl-remote attach --cluster k8s --user ops --host cp1`
     """
-    from ..console.views.attached import document, table
     from ..desired.inventory import attached
     from ..desired.inventory.init import SshFlags
     from ..desired.inventory.model import MemberPlace
     from ..features.adoption.write_inventory import LookRequest
     from ..features.attach.attach import MemberChoice
     from ..features.attach.attach import attach as operation
+    from ..features.attach.views import document, table
 
     place = MemberPlace(
         run_by=_check_flag("--run-by", attached.check_run_by, run_by),

@@ -8,20 +8,20 @@ from urllib.parse import urlsplit
 
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.host.identity import cluster_id, member_id
-from etcdctl_remote.engine.installation.attached.access import Access
-from etcdctl_remote.engine.installation.attached.connections import AttachedConnections, AttachedMember
-from etcdctl_remote.engine.installation.attached.installation import AttachedInstallation
-from etcdctl_remote.engine.installation.attached.observer import AttachedObserver
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
 from etcdctl_remote.engine.session.local_certificates import StoreAccess
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Refused
+from etcdctl_remote.features.attach.installation.access import Access
+from etcdctl_remote.features.attach.installation.connections import AttachedConnections, AttachedMember
+from etcdctl_remote.features.attach.installation.installation import AttachedInstallation
+from etcdctl_remote.features.attach.installation.observer import AttachedObserver
+from etcdctl_remote.features.attach.steps.api_server import StartApiServer, StopApiServer
+from etcdctl_remote.features.attach.steps.next_start import TryNextStart
 from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.state import Data, HostState
-from etcdctl_remote.plan.steps.api_server import StartApiServer, StopApiServer
 from etcdctl_remote.plan.steps.install import InstallRelease
-from etcdctl_remote.plan.steps.next_start import TryNextStart
 from etcdctl_remote.plan.steps.node import InstallUnit, Remove, RestartEtcd, StartEtcd, StopEtcd
 from etcdctl_remote.plan.steps.recover import SnapshotFromData
 from etcdctl_remote.plan.steps.restore import PREPARED, PrepareData, PutBack, SwapData

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from etcdctl_remote import scripts
-from etcdctl_remote.engine.installation.attached import observer, session
-from etcdctl_remote.engine.installation.attached.connections import AttachedConnections
-from etcdctl_remote.engine.installation.attached.observer import AttachedObserver
+from etcdctl_remote.features.attach.installation import observer, session
+from etcdctl_remote.features.attach.installation.connections import AttachedConnections
+from etcdctl_remote.features.attach.installation.observer import AttachedObserver
 from etcdctl_remote.observed.diagnosis.split import without_split
 from etcdctl_remote.observed.state import clock
 from tests.simulation.accounts import EtcdConnection

@@ -14,10 +14,10 @@ from etcdctl_remote.backups.drill import DrillResult
 from etcdctl_remote.backups.folder import folder_of
 from etcdctl_remote.backups.manifest import Content
 from etcdctl_remote.engine.confirmation import confirm_and_execute
-from etcdctl_remote.engine.installation.attached.connections import AttachedConnections
 from etcdctl_remote.engine.session.task_policy import upkeep_policy
 from etcdctl_remote.errors import Unreachable
 from etcdctl_remote.etcd.files.stored_cluster import StoredCluster
+from etcdctl_remote.features.attach.installation.connections import AttachedConnections
 from etcdctl_remote.features.backups import damaged_members, save, surviving_logs
 from etcdctl_remote.features.backups.fetch import FetchedBackup
 from etcdctl_remote.features.backups.source import agreement

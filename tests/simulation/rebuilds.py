@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.engine.installation.attached.record import read_restores
 from etcdctl_remote.engine.installation.choice import installation_of
 from etcdctl_remote.engine.rollout import apply
 from etcdctl_remote.engine.session.records import Records
 from etcdctl_remote.engine.session.task_policy import rebuild_policy, upkeep_policy
+from etcdctl_remote.features.attach.installation.record import read_restores
 from etcdctl_remote.features.backups import copy_survey, drill, newer_advice, newer_data
 from etcdctl_remote.features.backups.fetch import FetchedBackup
 from etcdctl_remote.features.deploy import empty_members, never_ran, start_refusals

@@ -22,10 +22,6 @@ from ...desired.inventory import value_checks
 from ...desired.inventory.model import AttachSpec, ClusterSpec, MemberPlace, Version
 from ...desired.inventory.other_installation import advise_attaching, advise_replacing
 from ...desired.inventory.ssh_target import SshTarget
-from ...engine.installation.attached.connections import AttachedConnections, AttachedMember
-from ...engine.installation.attached.first_identity import KeepsFirstIdentity, examine_identity
-from ...engine.installation.attached.observer import AttachedObserver
-from ...engine.installation.attached.session import connect_members, find_members, is_denied
 from ...engine.installation.discovery.config import Flags
 from ...engine.session.session import Session
 from ...engine.session.user_interface import UserInterface
@@ -45,6 +41,10 @@ from ..adoption.inventory_yaml import parse_described, ssh_section
 from ..adoption.write_inventory import LookRequest, parse_named_hosts
 from ..deploy.init import refuse_existing, with_absolute_paths, write_new
 from . import first_start, peer_settings
+from .installation.connections import AttachedConnections, AttachedMember
+from .installation.first_identity import KeepsFirstIdentity, examine_identity
+from .installation.observer import AttachedObserver
+from .installation.session import connect_members, find_members, is_denied
 
 HEAD = "# Another tool runs this cluster; tasks read its settings from the hosts each time. See `help attached`.\n"
 Members = Mapping[str, AttachedMember]

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ...engine.installation.attached.connections import AttachedMember
 from ...engine.session.session import Session
 from ...observed.diagnosis.split import describe_split
 from ...observed.state import EMPTY_DATABASE, ClusterState, Data
 from ..deploy.other_units import OtherEtcd
 from ..reinstall.examine import examine_all
+from .installation.connections import AttachedMember
 
 
 def has_failed(session: Session, members: Mapping[str, AttachedMember], state: ClusterState) -> bool:

@@ -26,10 +26,10 @@ from ...observed.member.member_state import Member
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import conditions
 from ...plan.step import Gate, Stage
-from ...plan.steps.first_start import CATCH_UP
 from ...plan.steps.membership import JoinAsLearner
 from ...plan.steps.node import StartEtcd, WriteFiles
 from ...values.quantities import size
+from ..attach.steps.first_start import CATCH_UP
 from . import initial_cluster
 from .promote import promote_stages
 

@@ -57,7 +57,7 @@ class ClusterIdPart(Part):
     """Write the new cluster's ID into an attached inventory: after a rebuild, or once the cluster has formed."""
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
-        from ...engine.installation.attached.session import follow_cluster_id  # noqa: PLC0415 (only when attached)
+        from ..attach.installation.session import follow_cluster_id  # noqa: PLC0415 (only when attached)
 
         session = change.session
         if session.cluster.cluster_id is not None or session.observer.last_seen.has_quorum:

@@ -22,11 +22,11 @@ from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
 from ...plan.step import LossNote, Plan, Stage
-from ...plan.steps.api_server import StartApiServer
 from ...plan.steps.data import ASIDE
 from ...plan.steps.node import Remove, StartEtcd, WriteFiles
 from ...plan.steps.restore import Places, PutBack
 from ...values.dangers import Circumstance, Danger, Purpose
+from ..attach.steps.api_server import StartApiServer
 from ..backups.host_copies import read_moved_folders, recency
 from ..backups.marking import mark_undone
 from ..deploy.start_stop import plan_whole_start

@@ -17,7 +17,7 @@ def address_faults(
 
     During a restore the hosts may have different data, and the advice would start members.
     """
-    from ...engine.installation.attached.record import read_restores  # noqa: PLC0415 (slow to load)
+    from ..attach.installation.record import read_restores  # noqa: PLC0415 (slow to load)
 
     if session.cluster.cluster_id is None:
         return []  # the members have never had a cluster, and so no former address

@@ -9,7 +9,6 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 
 from ...desired.inventory.abilities import allows, has_store
-from ...engine.installation.attached.record import read_restores
 from ...engine.rollout import pending_change, restore_state
 from ...engine.rollout.checks.identity import ADOPTION_ADVICE, describe_adoption
 from ...engine.rollout.restore_state import RestoreNote
@@ -21,6 +20,7 @@ from ...observed.diagnosis.status_advice import advise_one_version, downgrade_no
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState
 from ...values.codes import Coded, with_code
+from ..attach.installation.record import read_restores
 from ..patroni.resume import still_paused
 from ..team.ca_keys import pending_lockout
 from ..team.outdated_folder import advise_catching_up

@@ -51,7 +51,7 @@ def prepare_session(session: Session, path: Path, policy: TaskPolicy) -> Iterato
 @contextmanager
 def _prepare_attached(session: Session, policy: TaskPolicy) -> Iterator[Session]:
     """Prepare the session of an attached cluster, which has no certificate store and no records on its hosts."""
-    from ...engine.installation.attached.session import find_attached
+    from ...features.attach.installation.session import find_attached
 
     _keep_secrets_out_of_git(session, policy)
     session = replace(session, make_installation=_attached_installation)
@@ -62,7 +62,7 @@ def _prepare_attached(session: Session, policy: TaskPolicy) -> Iterator[Session]
 
 
 def _attached_installation(session: Session) -> object:
-    from ...engine.installation.attached.installation import AttachedInstallation
+    from ...features.attach.installation.installation import AttachedInstallation
 
     return AttachedInstallation(session)
 

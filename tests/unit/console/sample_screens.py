@@ -15,7 +15,6 @@ from etcdctl_remote.console.run.copies import copies_table
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views import (
     alarms,
-    attached,
     audit,
     backup_list,
     backup_results,
@@ -38,6 +37,7 @@ from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
 from etcdctl_remote.engine.installation.discovery.locate import Located
 from etcdctl_remote.features.adoption import views as adoption
 from etcdctl_remote.features.adoption.write_inventory import FoundCluster
+from etcdctl_remote.features.attach import views as attached
 from etcdctl_remote.features.attach.attach import AttachResult
 from etcdctl_remote.features.backups.list import Listings, StoreListing
 from etcdctl_remote.features.backups.schedule import ScheduleReport

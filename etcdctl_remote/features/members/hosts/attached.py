@@ -23,9 +23,6 @@ from ....desired.inventory.model import ClusterSpec, NodeSpec
 from ....desired.inventory.value_checks import is_local
 from ....desired.layout import Layout
 from ....engine.confirmation import refuse_unfinishable
-from ....engine.installation.attached import member_update, stop_checks
-from ....engine.installation.attached.installation import AttachedInstallation
-from ....engine.installation.attached.rejoin_by_hand import RejoinByHand
 from ....engine.installation.discovery import config
 from ....engine.installation.discovery.locate import Located
 from ....engine.rollout import membership
@@ -43,9 +40,7 @@ from ....observed.member.member_state import Member
 from ....observed.state import ClusterState, Data
 from ....plan import conditions, permit
 from ....plan.step import Plan, Stage
-from ....plan.steps.api_server import SECONDS, StartApiServer, StopApiServer
 from ....plan.steps.data import ASIDE
-from ....plan.steps.first_start import ReceiveData, UseReceivedData
 from ....plan.steps.membership import AddLearner
 from ....plan.steps.node import Remove, StartEtcd, StopEtcd
 from ....plan.steps.restore import MARGIN, PREPARED, Places
@@ -53,6 +48,11 @@ from ....remote.runners import API_SERVER, Stoppable
 from ....values.codes import Coded
 from ....values.dangers import Circumstance, Danger
 from ....values.quantities import size
+from ...attach.installation import member_update, stop_checks
+from ...attach.installation.installation import AttachedInstallation
+from ...attach.installation.rejoin_by_hand import RejoinByHand
+from ...attach.steps.api_server import SECONDS, StartApiServer, StopApiServer
+from ...attach.steps.first_start import ReceiveData, UseReceivedData
 from ...recovery.newer_data_part import NewerDataPart
 from .. import leave
 from ..join import catch_up_stage, why_not_addable
@@ -115,7 +115,7 @@ class AttachedHost(MemberHosts):
     installation: AttachedInstallation
     node: str
     runner: Stoppable
-    surroundings: Mapping[str, str]  # the facts of `scripts/attach/before_restore.sh`, by name
+    surroundings: Mapping[str, str]  # the facts of `attach/scripts/before_restore.sh`, by name
 
     @property
     def cluster(self) -> ClusterSpec:

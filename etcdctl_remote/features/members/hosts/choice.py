@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from ....engine.installation.attached.installation import AttachedInstallation
 from ....engine.installation.choice import installation_of
 from ....engine.session.session import Session
 from ....observed.state import ClusterState
+from ...attach.installation.installation import AttachedInstallation
 from . import attached, ours
 from .interface import MemberHosts
 

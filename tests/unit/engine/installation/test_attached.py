@@ -16,19 +16,14 @@ from urllib.parse import urlsplit
 import pytest
 
 from etcdctl_remote.desired.inventory import editing, reader
-from etcdctl_remote.engine.installation.attached.owners_only import refuse_owners_restore
-from etcdctl_remote.engine.installation.attached.record import (
-    RestoreRun,
-    Restores,
-    read_restores,
-    write_step,
-)
-from etcdctl_remote.engine.installation.attached.session import connect_members
-from etcdctl_remote.engine.installation.attached.stop_checks import obstacles_to_new_data
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
 from etcdctl_remote.engine.installation.discovery.locate import Located
 from etcdctl_remote.engine.installation.discovery.platforms import BY_UNIT
 from etcdctl_remote.errors import Refused
+from etcdctl_remote.features.attach.installation.owners_only import refuse_owners_restore
+from etcdctl_remote.features.attach.installation.record import RestoreRun, Restores, read_restores, write_step
+from etcdctl_remote.features.attach.installation.session import connect_members
+from etcdctl_remote.features.attach.installation.stop_checks import obstacles_to_new_data
 from etcdctl_remote.observed.data.v2_store import is_v2_on
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.remote.fleet import Fleet

@@ -11,10 +11,10 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from etcdctl_remote.engine.installation.attached.access import Access
-from etcdctl_remote.engine.installation.attached.connections import AttachedMember
-from etcdctl_remote.engine.installation.attached.first_identity import first_identity
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
+from etcdctl_remote.features.attach.installation.access import Access
+from etcdctl_remote.features.attach.installation.connections import AttachedMember
+from etcdctl_remote.features.attach.installation.first_identity import first_identity
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.remote.runners import OUR_UNIT
 from tests.simulation.fake_hosts import LocalHost

@@ -10,11 +10,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdctl_remote.engine.installation.attached.next_start import overrides
-from etcdctl_remote.engine.installation.attached.owners_only import refuse_owners_restart
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
 from etcdctl_remote.engine.installation.discovery.platforms import BY_UNIT
 from etcdctl_remote.errors import Refused
+from etcdctl_remote.features.attach.installation.next_start import overrides
+from etcdctl_remote.features.attach.installation.owners_only import refuse_owners_restart
 from etcdctl_remote.remote.runners import Unit
 from tests.simulation.rebuilds import Operator, new_operator
 

@@ -13,10 +13,10 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from etcdctl_remote.engine.installation.attached.access import Access, BorrowedFiles
-from etcdctl_remote.engine.installation.attached.connections import AttachedMember
-from etcdctl_remote.engine.installation.attached.rejoin_by_hand import RejoinByHand
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
+from etcdctl_remote.features.attach.installation.access import Access, BorrowedFiles
+from etcdctl_remote.features.attach.installation.connections import AttachedMember
+from etcdctl_remote.features.attach.installation.rejoin_by_hand import RejoinByHand
 from etcdctl_remote.remote.runners import KUBEADM_ETCD, OUR_UNIT
 
 # `sudo` drops `-u USER` and runs the rest. `systemctl` and `sync` do nothing.

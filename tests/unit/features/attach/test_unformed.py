@@ -12,17 +12,17 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from etcdctl_remote.console.views import attached as view
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.init import SshFlags
 from etcdctl_remote.desired.inventory.model import MemberPlace, Version
-from etcdctl_remote.engine.installation.attached.access import Access
-from etcdctl_remote.engine.installation.attached.connections import AttachedMember
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.features.adoption.write_inventory import LookRequest
 from etcdctl_remote.features.attach import attach
+from etcdctl_remote.features.attach import views as view
+from etcdctl_remote.features.attach.installation.access import Access
+from etcdctl_remote.features.attach.installation.connections import AttachedMember
 from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.remote.fleet import Fleet

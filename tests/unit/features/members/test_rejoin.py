@@ -17,10 +17,10 @@ import pytest
 
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.engine.installation.attached.installation import AttachedInstallation
 from etcdctl_remote.engine.rollout import pending_change
 from etcdctl_remote.engine.session.observer import Observer
 from etcdctl_remote.errors import Refused
+from etcdctl_remote.features.attach.installation.installation import AttachedInstallation
 from etcdctl_remote.features.members.replace import replace_node
 from etcdctl_remote.observed.diagnosis.faults import diagnose
 from etcdctl_remote.observed.diagnosis.split import describe_split

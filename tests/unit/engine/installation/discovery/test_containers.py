@@ -11,8 +11,8 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.engine.installation.attached.owners_only import owners_only
 from etcdctl_remote.errors import Refused
+from etcdctl_remote.features.attach.installation.owners_only import owners_only
 
 from .scans import ETCD_PID, candidates, container, find, process, unit
 

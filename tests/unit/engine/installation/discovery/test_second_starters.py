@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 import yaml
 
-from etcdctl_remote.engine.installation.attached.next_start import overrides
+from etcdctl_remote.features.attach.installation.next_start import overrides
 from etcdctl_remote.remote.runners import KUBEADM_MANIFEST
 
 from .scans import ETCD_PID, candidates, find, process, section, unit

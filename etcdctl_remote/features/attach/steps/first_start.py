@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ... import scripts
-from ...errors import CommandFailed
-from ...remote.host import Command, Host
-from ..step import Progress
-from .data import ASIDE
-from .restore import PREPARED, SwapData
+from .... import scripts
+from ....errors import CommandFailed
+from ....plan.step import Progress
+from ....plan.steps.data import ASIDE
+from ....plan.steps.restore import PREPARED, SwapData
+from ....remote.host import Command, Host
 
 CATCH_UP = 3600.0
 """Seconds for a learner to receive a whole database: 8 GB over a slow link."""

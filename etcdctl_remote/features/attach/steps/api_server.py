@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Literal
 
-from ... import scripts
-from ...errors import TimedOut
-from ...remote.host import Command, Host
-from ...remote.runners import API_SERVER
-from ..step import Progress
+from .... import scripts
+from ....errors import TimedOut
+from ....plan.step import Progress
+from ....remote.host import Command, Host
+from ....remote.runners import API_SERVER
 
 SECONDS = 120
 """Seconds to wait for the API server. kubelet may need 20 to notice a change, and gives a pod 30 to end."""

@@ -12,6 +12,9 @@ from dataclasses import dataclass
 from ssl import SSLContext
 
 from ....desired.inventory.model import ClusterSpec
+from ....engine.installation.discovery.listeners import metrics_endpoint_of
+from ....engine.installation.discovery.locate import Located
+from ....engine.session.observer import MetricsListener
 from ....etcd.api.gateway import ERRORS, WAIT, Gateway, MemberApi, Token, close_on_failure
 from ....etcd.api.grpc import Grpc
 from ....observed.certificates.tls import HTTP1, HTTP2
@@ -20,9 +23,6 @@ from ....observed.data import keys
 from ....observed.member.answers import TIMEOUT, MemberConnections
 from ....remote.host import Host
 from ....values.secret import Login
-from ...session.observer import MetricsListener
-from ..discovery.listeners import metrics_endpoint_of
-from ..discovery.locate import Located
 from .access import Access, borrow, borrow_peer_context
 
 

@@ -20,14 +20,14 @@ from ....desired.host.spec import DirSpec, FileSpec
 from ....desired.inventory.model import ClusterSpec, MemberPlace
 from ....desired.inventory.value_checks import NAME
 from ....desired.layout import Layout
+from ....engine.rollout.host_notes import RunPhase, check_stamp
+from ....engine.rollout.restore_state import RestoreNote
+from ....engine.session.session import Session
 from ....errors import Refused, gather
 from ....observed.host.owners_files import ROOT, read_files
 from ....plan.steps.node import WriteFiles
 from ....remote.host import Host
 from ....values import untrusted
-from ...rollout.host_notes import RunPhase, check_stamp
-from ...rollout.restore_state import RestoreNote
-from ...session.session import Session
 
 Kind = Literal["unfinished", "last"]
 Stamp = Annotated[str, AfterValidator(check_stamp)]

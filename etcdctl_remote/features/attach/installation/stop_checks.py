@@ -6,6 +6,9 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 
 from .... import scripts
+from ....engine.installation.discovery.found import FoundEtcd
+from ....engine.installation.discovery.locate import Located
+from ....engine.installation.interface import MemberSettings
 from ....errors import NotOurs, Problem, Refused, Unreachable, gather, mark_unchanged
 from ....observed.connectivity.setup import Port, makes_own_certificate
 from ....observed.diagnosis.start_obstacles import describe_masked
@@ -14,9 +17,6 @@ from ....observed.state import Data, HostState
 from ....remote.host import Command, Host
 from ....remote.runners import API_SERVER, KUBEADM_ETCD, StaticPod, Unit
 from ....values import untrusted
-from ..discovery.found import FoundEtcd
-from ..discovery.locate import Located
-from ..interface import MemberSettings
 from .next_start import bad_certificates
 from .observer import AttachedObserver
 
@@ -138,7 +138,7 @@ def bound_units(node: str, facts: Mapping[str, str]) -> Iterator[str]:
 
 
 def read_surroundings(host: Host, member: Located) -> dict[str, str]:
-    """Read the `facts` that `scripts/attach/before_restore.sh` prints.
+    """Read the `facts` that `attach/scripts/before_restore.sh` prints.
 
     `user` and `owner` are the IDs of etcd's user and of the data's owner. `missing` lists needed files, `strays` extra pod
     manifests, and `bound` the units that stop with etcd. `api_server` is the manifest of this member's API server.

@@ -12,6 +12,8 @@ from datetime import UTC, datetime
 from cryptography import x509
 
 from .... import scripts
+from ....engine.installation.discovery.certificate_files import key_names
+from ....engine.installation.discovery.found import FoundEtcd
 from ....errors import Failed
 from ....observed.certificates.on_node import OwnersCertificate
 from ....observed.certificates.pem_files import parse_bundle, read_ca_file, read_certificate_file
@@ -23,8 +25,6 @@ from ....pki import chain
 from ....pki.inspect import Leaf
 from ....remote.host import Command, Host
 from ....remote.runners import StaticPod
-from ..discovery.certificate_files import key_names
-from ..discovery.found import FoundEtcd
 from .access import is_for_clients, key_paths
 
 MEMBER_FILES = {  # the flag that names the file of each role

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 
 from ....desired.inventory.model import ClusterSpec
+from ....engine.installation.discovery.found import FoundEtcd
 from ....observed.certificates.attached import wrong_names
 from ....observed.certificates.on_node import NodeCertificates
 from ....observed.connectivity.attempt import Destination, try_port
@@ -19,7 +20,6 @@ from ....observed.state import ClusterState
 from ....remote.host import Host
 from ....remote.runners import KUBEADM_ETCD, Runner, StaticPod, Unit
 from ....values.codes import Coded
-from ..discovery.found import FoundEtcd
 from .connections import AttachedConnections
 from .member_update import update_command
 

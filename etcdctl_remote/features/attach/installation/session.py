@@ -10,6 +10,9 @@ from functools import partial
 from ....desired.inventory import editing
 from ....desired.inventory.model import ClusterSpec, NodeSpec
 from ....desired.layout import Layout
+from ....engine.installation.discovery.locate import Located, locate
+from ....engine.installation.discovery.root_password import LOST_PASSWORD, root_login
+from ....engine.session.session import Session
 from ....errors import NotOurs, Problem, UsageError, gather
 from ....etcd.api.gateway import ERRORS, Denied
 from ....observed.diagnosis.first_identity import started_alone
@@ -20,9 +23,6 @@ from ....plan.steps.restore import PREPARED
 from ....remote.fleet import Fleet
 from ....remote.host import Host
 from ....values.codes import Coded
-from ...session.session import Session
-from ..discovery.locate import Located, locate
-from ..discovery.root_password import LOST_PASSWORD, root_login
 from .connections import AttachedConnections, AttachedMember, with_access
 from .first_identity import KeepsFirstIdentity, examine_identity
 from .observer import AttachedObserver, OtherCluster, Outsider, read_host

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from ...console.terminal.tables import Cell, Table
 from ...desired.inventory.model import NodeSpec
 from ...desired.inventory.ssh_target import SshTarget
-from ...features.attach.attach import AttachResult
-from ..terminal.tables import Cell, Table
+from .attach import AttachResult
 
 
 def table(attached: AttachResult) -> Table:

@@ -13,6 +13,9 @@ from ssl import SSLContext, SSLError
 from .... import scripts
 from ....desired.inventory.model import ClusterSpec, MemberPlace, Version
 from ....desired.layout import Layout
+from ....engine.installation.discovery.found import FoundEtcd
+from ....engine.installation.discovery.locate import Located, locate
+from ....engine.session.observer import MetricsListener, Observer, Placement
 from ....errors import NotOurs, Problem, TimedOut, error_text, message_without_host
 from ....etcd.api.gateway import ERRORS, Closing, MemberApi
 from ....local.background import result_within, start_in_background
@@ -36,9 +39,6 @@ from ....observed.member.member_state import NO_LEADER, Served, Wire
 from ....observed.state import ClusterState, Data, HostState, clock
 from ....remote.host import Command, Host
 from ....remote.runners import StaticPod, Unit
-from ...session.observer import MetricsListener, Observer, Placement
-from ..discovery.found import FoundEtcd
-from ..discovery.locate import Located, locate
 from .certificates import MEMBER_FILES, read_certificates, read_other_clients
 from .connections import AttachedConnections, AttachedMember, with_access
 from .first_identity import KeepsFirstIdentity, first_identity
@@ -71,7 +71,7 @@ class OtherCluster(NotOurs):
 
 @dataclass(frozen=True)
 class AttachedObserver(Observer):
-    """Reads the hosts with `attach/host.sh`, and asks the members through etcd's API."""
+    """Reads the hosts with `attach/scripts/host.sh`, and asks the members through etcd's API."""
 
     connections: AttachedConnections
 

@@ -16,9 +16,9 @@ from dataclasses import dataclass
 
 from ....observed.member.member_state import Member
 from ....plan.steps.data import ASIDE
-from ....plan.steps.first_start import CATCH_UP
 from ....plan.steps.restore import PREPARED
 from ....remote.runners import StaticPod
+from ..steps.first_start import CATCH_UP
 from .connections import AttachedMember
 from .member_update import as_user, client_user
 
@@ -88,7 +88,7 @@ class RejoinByHand:
         return f"sudo test -d {path} || sudo install -d -m 700 -o {shlex.quote(self._user)} {path}"
 
     def _first_start(self) -> str:
-        """Build the temporary etcd's command, as in `scripts/attach/join.owner.sh`. It ends once that has caught up."""
+        """Build the temporary etcd's command, as in `attach/scripts/join.owner.sh`. It ends once that has caught up."""
         properties = [
             "Type=notify",
             f"TimeoutStartSec={CATCH_UP:.0f}",

@@ -7,24 +7,24 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Self, cast
 
+from ....engine.installation.discovery.locate import Located
+from ....engine.installation.interface import Installation, MemberSettings
+from ....engine.releases.acquire import Archive
+from ....engine.rollout import apply
+from ....engine.rollout.checks.safety import refuse_unreachable
+from ....engine.rollout.restart_member import require_runner
+from ....engine.rollout.restore_state import SALVAGED, MovedAside, RestoreNote
+from ....engine.rollout.stability import look_again, observe_stable
 from ....errors import Refused, mark_unchanged
 from ....observed.state import AllLinks, ClusterState, Data, HostState
 from ....plan.step import Plan, Stage, Step
-from ....plan.steps.api_server import StartApiServer, StopApiServer
 from ....plan.steps.install import InstallRelease
 from ....plan.steps.node import Remove, RestartByRunner
 from ....plan.steps.restore import PREPARED
 from ....plan.steps.start_copy import copy_for
 from ....remote.runners import API_SERVER, StaticPod, Unit
 from ....values import untrusted
-from ...releases.acquire import Archive
-from ...rollout import apply
-from ...rollout.checks.safety import refuse_unreachable
-from ...rollout.restart_member import require_runner
-from ...rollout.restore_state import SALVAGED, MovedAside, RestoreNote
-from ...rollout.stability import look_again, observe_stable
-from ..discovery.locate import Located
-from ..interface import Installation, MemberSettings
+from ..steps.api_server import StartApiServer, StopApiServer
 from . import member_update, next_start, record, stop_checks
 from .observer import AttachedObserver
 from .owners_only import refuse_owners_restart, refuse_owners_restore

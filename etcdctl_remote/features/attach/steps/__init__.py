@@ -1,0 +1,1 @@
+"""The steps that `attach` adds to plans."""
