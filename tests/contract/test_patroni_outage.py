@@ -20,6 +20,7 @@ from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.etcd.api.grpc import Grpc
 from etcdctl_remote.features.adoption.steps import EndRecord
+from etcdctl_remote.features.auth.steps import ChangeAuth
 from etcdctl_remote.features.patroni import outage_pause, patroni, resume
 from etcdctl_remote.features.patroni.part import PatroniPart
 from etcdctl_remote.features.patroni.record import read_records
@@ -30,7 +31,6 @@ from etcdctl_remote.plan.events import Waiting
 from etcdctl_remote.plan.permit import permit_for_steps
 from etcdctl_remote.plan.quorum_gate import Risk
 from etcdctl_remote.plan.step import Plan, Stage
-from etcdctl_remote.plan.steps.auth import ChangeAuth
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from etcdctl_remote.remote.fleet import Fleet
 from tests.contract.plain_member import running_etcd, wait_for_leader

@@ -14,8 +14,8 @@ from etcdctl_remote import scripts
 from etcdctl_remote.desired.host.schedule import TIMER
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.features.auth.steps import ChangeAuth
 from etcdctl_remote.observed.host.file_state import PathState
-from etcdctl_remote.plan.steps.auth import ChangeAuth
 from etcdctl_remote.plan.steps.clients import Reload, WriteClientFiles
 from etcdctl_remote.plan.steps.schedule import TakeBackup
 from etcdctl_remote.plan.steps.sharing import ShareStore

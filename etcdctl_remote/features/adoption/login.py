@@ -11,10 +11,10 @@ from ...errors import Failed
 from ...observed.clients.accounts import MARK
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
-from ...plan.steps.auth import ChangeAuth
 from ...values.secret import Login
 from ..auth import admin
 from ..auth.changes import Account, Change, plan_grants
+from ..auth.steps import ChangeAuth
 
 
 def create(session: ConfirmedSession, state: ClusterState, our_login: Login, root: Login) -> None:

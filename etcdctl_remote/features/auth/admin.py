@@ -37,10 +37,10 @@ from ...pki.generation import Generation
 from ...pki.profiles import Kind, Profile
 from ...pki.reading import former_logins
 from ...plan.step import Stage
-from ...plan.steps.auth import ChangeAuth
 from ...values.codes import Coded
 from ...values.secret import Login
 from .changes import Change
+from .steps import ChangeAuth
 
 REQUEST_SECONDS = 10.0
 """The time limit of a request. It is long because the request goes through raft, and a new password is hashed first."""

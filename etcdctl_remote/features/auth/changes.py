@@ -11,9 +11,9 @@ from dataclasses import dataclass
 
 from ...observed.clients.accounts import MARK, ROLE_PREFIX, Accounts, Permission
 from ...pki.shared_secrets import password
-from ...plan.steps.auth import Request
 from ...values import untrusted
 from ...values.secret import Login, Secret
+from .steps import Request
 
 ROOT = "root"
 

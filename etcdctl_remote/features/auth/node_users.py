@@ -28,9 +28,9 @@ from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...plan.step import Plan
-from ...plan.steps.auth import ChangeAuth
 from . import admin
 from .changes import Account, plan_grants
+from .steps import ChangeAuth
 
 
 def accounts(generation: Generation | None, nodes: Collection[str]) -> list[Account]:

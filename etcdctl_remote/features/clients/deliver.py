@@ -21,13 +21,13 @@ from ...engine.session.task_policy import ClientUpdate
 from ...errors import Failed, Problem
 from ...observed.state import ClusterState
 from ...plan.step import Fact, Plan
-from ...plan.steps.auth import ChangeAuth
 from ...plan.steps.clients import Reload, WriteClientFiles, WriteFolder
 from ...remote.host import Host
 from ...remote.this_computer import ThisComputer
 from ..auth import lockouts
 from ..auth.admin import Admin
 from ..auth.changes import DISABLE, ENABLE, Change
+from ..auth.steps import ChangeAuth
 from ..patroni import patroni
 from . import notes, planner, state, trial
 from .desired import DesiredClients, issue_and_save, read_desired_clients, with_logins

@@ -19,7 +19,7 @@ from ...engine.session.task_policy import ClientUpdate
 from ...errors import Failed, Problem, Refused, mark_unchanged
 from ...observed.clients.accounts import auth_is_on
 from ...plan.step import Fact, LossNote, Plan
-from ...plan.steps.auth import ChangeAuth
+from ..auth.steps import ChangeAuth
 from ..patroni import patroni
 from .deliver import STEPS, deliver, forecast, survey
 from .planner import LacksUser

@@ -9,9 +9,9 @@ from dataclasses import dataclass, field
 
 from ...errors import Failed, error_text
 from ...etcd.api.gateway import ERRORS, MemberApi
+from ...plan.step import Progress
+from ...plan.traits import OnAnyMember
 from ...remote.host import Host
-from ..step import Progress
-from ..traits import OnAnyMember
 
 Request = tuple[str, Mapping[str, object]]
 """A path below /v3/auth/, and its body."""
