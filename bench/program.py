@@ -12,10 +12,10 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
 
-from etcdctl_remote.backups.listing import read_listing
-from etcdctl_remote.backups.manifest import Manifest
-from etcdctl_remote.backups.open import open_backup_stores
 from etcdctl_remote.desired.inventory import reader as inventory
+from etcdctl_remote.features.backups.locations.open import open_backup_stores
+from etcdctl_remote.features.backups.stored.listing import read_listing
+from etcdctl_remote.features.backups.stored.manifest import Manifest
 from etcdctl_remote.plan.journal_entries import journal_path
 
 CHECKOUT = (sys.executable, "-c", "from etcdctl_remote.program import main; main()")

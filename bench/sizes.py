@@ -10,10 +10,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from etcdctl_remote.backups.programs import unpack_local_programs
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.session.cache import cache_dir
 from etcdctl_remote.errors import Failed
+from etcdctl_remote.features.backups.programs import unpack_local_programs
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
 from tests.lab import faults, writer

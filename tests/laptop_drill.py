@@ -12,10 +12,10 @@ import sys
 import tempfile
 from pathlib import Path
 
-from etcdctl_remote.backups.drill import drill_locally
-from etcdctl_remote.backups.programs import unpack_local_programs
 from etcdctl_remote.desired.etcd import versions
 from etcdctl_remote.desired.inventory.model import ReleaseSpec
+from etcdctl_remote.features.backups.programs import unpack_local_programs
+from etcdctl_remote.features.backups.trial_member import drill_locally
 
 CLIENTS = "unix://localhost:0"
 PEERS = "unix://peer:0"

@@ -57,12 +57,12 @@ def backup_save(
 
     Example: `etcdctl-remote backup`
     """
-    from ..backups.open import open_backup_stores
     from ..console.run.progress import progress
-    from ..console.views.backup_results import saved_document, saved_text
     from ..desired.inventory.reader import load
+    from ..features.backups.locations.open import open_backup_stores
     from ..features.backups.save import BackupRequest, refuse_locked_out, seal_pki
     from ..features.backups.save import backup as operation
+    from ..features.backups.views.backup_results import saved_document, saved_text
     from ..features.members import arguments
     from .runner.open_session import catch_up, open_session
 
@@ -106,10 +106,10 @@ def backup_verify(
 
     Example: `etcdctl-remote backup.verify --all`
     """
-    from ..backups.open import open_backup_stores
     from ..console.run.progress import progress
-    from ..console.views.backup_results import verified_document, verified_table
+    from ..features.backups.locations.open import open_backup_stores
     from ..features.backups.verify import verify as operation
+    from ..features.backups.views.backup_results import verified_document, verified_table
     from .runner.open_session import open_session
 
     out = screen(output)
@@ -146,11 +146,11 @@ def backup_list(
 
     Example: `etcdctl-remote backup.list --check`
     """
-    from ..backups.open import open_backup_stores
-    from ..console.views.backup_list import BackupsView, document
     from ..desired.inventory.reader import load
     from ..engine.session.prometheus import require_writable
     from ..features.backups.list import read_listings, write_metrics
+    from ..features.backups.locations.open import open_backup_stores
+    from ..features.backups.views.backup_list import BackupsView, document
 
     out = screen(output)
     metrics_file = Path(metrics).expanduser() if metrics else None
@@ -181,11 +181,11 @@ def backup_prune(
 
     Example: `etcdctl-remote backup.prune --dry-run`
     """
-    from ..backups.open import open_backup_stores
     from ..console.terminal.ask import TerminalAsker
-    from ..console.views.backup_list import BackupsView, prune_result, question
     from ..features.backups.list import read_listings
+    from ..features.backups.locations.open import open_backup_stores
     from ..features.backups.prune import PruneResult, describe_unknown_files, prune
+    from ..features.backups.views.backup_list import BackupsView, prune_result, question
     from .runner.open_session import open_journal
 
     out = screen(output)
@@ -277,8 +277,8 @@ def backup_schedule(
 
 
 def _show(inventory: str, output: str) -> None:
-    from ..console.views.schedule import schedule_document, schedule_table
     from ..features.backups.schedule import show as operation
+    from ..features.backups.views.schedule import schedule_document, schedule_table
 
     report = look("backup.schedule", lambda session: operation(session, _program()), inventory, output)
     screen(output).result(schedule_table(report), schedule_document(report))

@@ -112,7 +112,7 @@ def _values(task: str, flag: str, inventory: str, last: str) -> Iterable[str]:
         return [FILES]
     cluster = load(choose_inventory(inventory))
     if takes_backup:
-        from ..backups.folder import local_names
+        from ..features.backups.locations.folder import local_names
 
         return ["latest", *local_names(cluster)] if task == "restore" else list(local_names(cluster))
     if flag == "to" and task in ("upgrade", "downgrade"):

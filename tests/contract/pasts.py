@@ -17,10 +17,10 @@ from etcdctl_remote.etcd.api import protobuf
 from etcdctl_remote.etcd.files.bbolt import Database, DatabaseState, read_meta_pages
 from etcdctl_remote.etcd.files.revisions import Revisions
 from etcdctl_remote.etcd.files.wal_records import read_records
-from etcdctl_remote.salvage.files import find_member_files
-from etcdctl_remote.salvage.findings import add_backup, examine
-from etcdctl_remote.salvage.method import Outcome
-from etcdctl_remote.salvage.salvage import TemporaryEtcd, salvage
+from etcdctl_remote.features.backups.salvage.files import find_member_files
+from etcdctl_remote.features.backups.salvage.findings import add_backup, examine
+from etcdctl_remote.features.backups.salvage.method import Outcome
+from etcdctl_remote.features.backups.salvage.salvage import TemporaryEtcd, salvage
 from tests.contract.plain_member import running_etcd, wait_for_leader
 
 # The kinds of history: plain, with auth on, restored by hand, and with the first log file deleted.

@@ -7,10 +7,10 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from etcdctl_remote.backups.amazon import AmazonLogin
-from etcdctl_remote.backups.cloud import Bucket
 from etcdctl_remote.desired.inventory.backup_locations import parse
 from etcdctl_remote.errors import Unreachable, UsageError
+from etcdctl_remote.features.backups.locations.amazon import AmazonLogin
+from etcdctl_remote.features.backups.locations.cloud import Bucket
 
 from .object_stores import moto
 

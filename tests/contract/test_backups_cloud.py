@@ -21,9 +21,9 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.backups.cloud import PART, Bucket
 from etcdctl_remote.desired.inventory.backup_locations import parse
 from etcdctl_remote.errors import Failed, Refused, Unreachable
+from etcdctl_remote.features.backups.locations.cloud import PART, Bucket
 from tests.waiting import PATIENCE
 
 from .object_stores import KEYS, azurite, moto
@@ -242,7 +242,9 @@ def test_transfer_of_200_mib_uses_less_than_150_mib_of_memory(
 
 def test_ctrl_c_interrupts_a_request_to_a_silent_store(source: Path) -> None:
     """The store never answers, and the library would wait for an hour."""
-    long_timeout = "from datetime import timedelta\nfrom etcdctl_remote.backups import cloud\n"
+    long_timeout = (
+        "from datetime import timedelta\nfrom etcdctl_remote.features.backups.stored import cloud\n"
+    )
     long_timeout += "cloud.QUICK_TIMEOUT = timedelta(hours=1)\n"
     with socket.create_server(("127.0.0.1", 0)) as silent:
         url = f"s3://backups/x?endpoint=http://127.0.0.1:{silent.getsockname()[1]}"

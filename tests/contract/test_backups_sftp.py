@@ -15,13 +15,13 @@ from stat import S_IMODE
 
 import pytest
 
-from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.listing import read_listing
-from etcdctl_remote.backups.sftp import SftpFolder
 from etcdctl_remote.desired.inventory.backup_locations import parse
 from etcdctl_remote.errors import Failed, HostKeyRefused, Refused, Unreachable
-from tests.unit.backups.manifests import NOW, manifest
-from tests.unit.backups.manifests import store as store_backup
+from etcdctl_remote.features.backups.locations.folder import Folder
+from etcdctl_remote.features.backups.locations.sftp import SftpFolder
+from etcdctl_remote.features.backups.stored.listing import read_listing
+from tests.unit.features.backups.stored.manifests import NOW, manifest
+from tests.unit.features.backups.stored.manifests import store as store_backup
 
 from .connections import Start
 from .jump_hosts import jump_address, share_keys

@@ -18,10 +18,10 @@ from etcdctl_remote.errors import Damaged
 from etcdctl_remote.etcd.files import wal
 from etcdctl_remote.etcd.files.revisions import Revisions
 from etcdctl_remote.etcd.files.wal_records import read_records
-from etcdctl_remote.etcd_files.loose_pages import collect_pages
-from etcdctl_remote.salvage.files import MemberFiles
-from etcdctl_remote.salvage.findings import examine
-from etcdctl_remote.salvage.salvage import describe
+from etcdctl_remote.features.backups.salvage.files import MemberFiles
+from etcdctl_remote.features.backups.salvage.findings import examine
+from etcdctl_remote.features.backups.salvage.loose_pages import collect_pages
+from etcdctl_remote.features.backups.salvage.salvage import describe
 from tests.contract import pasts
 from tests.reporting import SUMMARY_LINE
 

@@ -12,10 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.backups.drill import Unrestorable, drill_locally
-from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.errors import Damaged, UsageError
 from etcdctl_remote.features.backups.fetch import FetchedBackup, Fetcher, locate_backup
+from etcdctl_remote.features.backups.locations.folder import Folder
+from etcdctl_remote.features.backups.trial_member import Unrestorable, drill_locally
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.lab.fixture_types import NEWEST, Release
 from tests.simulation.fake_hosts import cluster_spec

@@ -23,10 +23,10 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.backups.drill import drill_locally
 from etcdctl_remote.etcd.files.wal import Reading, Tail
+from etcdctl_remote.features.backups.steps.recover import SnapshotFromData, Unreadable
+from etcdctl_remote.features.backups.trial_member import drill_locally
 from etcdctl_remote.lab.releases import FOR_TESTS
-from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable
 from tests.contract.plain_member import SEGMENT, running_etcd, wait_for_leader
 from tests.lab.fixture_types import NEWEST, Release
 from tests.ports import free_port
@@ -231,7 +231,7 @@ only_newest_release = pytest.mark.parametrize("survivor", [NEWEST], indirect=Tru
 
 
 @only_newest_release
-@runs("restore/revive", "restore/revive.owner")
+@runs("backups/restore/revive", "backups/restore/revive.owner")
 def test_recovery_reads_a_wal_on_a_separate_disk(survivor: Survivor) -> None:
     survivor.log_disk = survivor.data.with_name("disk")
     survivor.log_disk.mkdir()

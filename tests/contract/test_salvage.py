@@ -21,15 +21,15 @@ from etcdctl_remote import scripts
 from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.etcd.files.wal_records import read_records
+from etcdctl_remote.features.backups.salvage import replay
+from etcdctl_remote.features.backups.salvage.files import unpack_member_files
+from etcdctl_remote.features.backups.salvage.findings import examine
+from etcdctl_remote.features.backups.salvage.method import Outcome
+from etcdctl_remote.features.backups.salvage.salvage import NothingTrue
 from etcdctl_remote.lab import releases
 from etcdctl_remote.observed.diagnosis.log_patterns import Topic
 from etcdctl_remote.observed.diagnosis.log_reader import find_failure
 from etcdctl_remote.remote.host import Command
-from etcdctl_remote.salvage import replay
-from etcdctl_remote.salvage.files import unpack_member_files
-from etcdctl_remote.salvage.findings import examine
-from etcdctl_remote.salvage.method import Outcome
-from etcdctl_remote.salvage.salvage import NothingTrue
 from tests.contract import pasts
 from tests.contract.pasts import DATABASE, assert_everything, assert_true_state, overwrite, salvage_data
 from tests.contract.plain_member import running_etcd, wait_for_leader
@@ -264,11 +264,11 @@ def test_the_task_needs_no_inventory_and_writes_a_snapshot_for_etcdutl(past_of, 
     subprocess.run([past.programs / "etcdutl", "snapshot", "restore", "saved.db"], cwd=tmp_path, check=True)
 
 
-@runs("salvage/send_files", "salvage/send_files.owner", "salvage/replay")
+@runs("backups/salvage/send_files", "backups/salvage/send_files.owner", "backups/salvage/replay")
 def test_a_host_sends_its_files_and_replays_the_log(past_of, tmp_path):
     past = past_of("auth", CURRENT)
     host = LocalHost("n1", rename=lambda word: word.replace(Layout.OWN, str(tmp_path / "own")))
-    sent = host.run(Command(scripts.load("salvage/send_files"), (str(past.data), ""), "send"))
+    sent = host.run(Command(scripts.load("backups/salvage/send_files"), (str(past.data), ""), "send"))
     (tmp_path / "n1.tar").write_bytes(sent.stdout)
     findings = examine(
         unpack_member_files(tmp_path / "n1.tar", tmp_path, pasts.no_progress, folders=[""]), pasts.no_progress

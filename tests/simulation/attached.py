@@ -18,12 +18,12 @@ from etcdctl_remote.features.attach.installation.installation import AttachedIns
 from etcdctl_remote.features.attach.installation.observer import AttachedObserver
 from etcdctl_remote.features.attach.steps.api_server import StartApiServer, StopApiServer
 from etcdctl_remote.features.attach.steps.next_start import TryNextStart
+from etcdctl_remote.features.backups.steps.recover import SnapshotFromData
 from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.state import Data, HostState
 from etcdctl_remote.plan.steps.install import InstallRelease
 from etcdctl_remote.plan.steps.node import InstallUnit, Remove, RestartEtcd, StartEtcd, StopEtcd
-from etcdctl_remote.plan.steps.recover import SnapshotFromData
 from etcdctl_remote.plan.steps.restore import PREPARED, PrepareData, PutBack, SwapData
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.runners import API_SERVER, Unit
@@ -125,7 +125,7 @@ class AttachedHost:
             # The paths follow the user, the process ID and the part to read.
             files = map(self.world.machines[self.name].paths.get, command.args[3:])
             return command_result("\n".join(_base64(file.text if file else "") for file in files))
-        if command.script == scripts.load("data/list_aside"):
+        if command.script == scripts.load("backups/list_aside"):
             return list_aside(command, self.name, self.world.kept)
         assert command.script == scripts.load("attach/before_restore")
         stopped = self.name in self.world.stopped_api_servers

@@ -22,6 +22,7 @@ from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import CommandFailed, Problem
 from etcdctl_remote.features.attach.steps.next_start import TryNextStart
+from etcdctl_remote.features.backups.steps.schedule import InstallTimer, TakeBackup
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.member.member_state import Endpoint, Member, Served, Wire
 from etcdctl_remote.observed.state import ClusterState, HostState, clock, quorum
@@ -40,7 +41,6 @@ from etcdctl_remote.plan.steps.node import (
     StopEtcd,
     WriteFiles,
 )
-from etcdctl_remote.plan.steps.schedule import InstallTimer, TakeBackup
 from etcdctl_remote.plan.steps.timer import ForgetTimer
 from etcdctl_remote.plan.steps.trial_start import TrialStart
 from tests.simulation.execution import SimulatedFleet, SimulatedStep, simulated_plan

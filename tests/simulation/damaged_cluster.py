@@ -224,7 +224,7 @@ class HostWithFiles:
             backups = self.world.timers.get(self.name, ())
             rows = (f"{backup.name} {json.dumps(json.loads(backup.encode()))}" for backup in backups)
             return command_result("\n".join(("@@backups", *rows, "@@end\n")))
-        if command.script == scripts.load("data/list_aside"):
+        if command.script == scripts.load("backups/list_aside"):
             rows = [
                 f"{DATA}/{ASIDE}.{stamp}\t{time_of(len(log)).timestamp():.0f}\t"
                 for (name, stamp), (_, log) in self.world.kept.items()
@@ -245,10 +245,10 @@ class HostWithFiles:
 
     def stream(self, command, stdin, out, err):
         """Send a member's files. The first argument of each of these scripts is the data's directory."""
-        if command.script == scripts.load("salvage/send_files"):
+        if command.script == scripts.load("backups/salvage/send_files"):
             self.world.sent.append("files")
             out(self.world.data_of(self.name, command.args[0]).archive())
-        elif command.script == scripts.load("restore/send_log"):
+        elif command.script == scripts.load("backups/restore/send_log"):
             self.world.sent.append("log")
             data = self.world.data_of(self.name, command.args[0])
             # The log's modification time and the database's size; the log's name; then its content.

@@ -77,7 +77,7 @@ class HashingHost(NamedHost):
             return command_result("")
         if command.script == scripts.load("releases/read_v2"):
             return command_result("")
-        if command.script == scripts.load("data/list_aside"):
+        if command.script == scripts.load("backups/list_aside"):
             return list_aside(command, self.name, self.kept)
         assert command.script == scripts.load("etcdctl/hash")
         reply = {"header": {"revision": 1}, "hash": zlib.crc32(self.diverged.get(self.name, "").encode())}

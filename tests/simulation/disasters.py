@@ -9,10 +9,6 @@ from itertools import count
 from pathlib import Path
 from tempfile import mkdtemp
 
-from etcdctl_remote.backups.agreement import Agreement, Confirmation
-from etcdctl_remote.backups.drill import DrillResult
-from etcdctl_remote.backups.folder import folder_of
-from etcdctl_remote.backups.manifest import Content
 from etcdctl_remote.engine.confirmation import confirm_and_execute
 from etcdctl_remote.engine.session.task_policy import upkeep_policy
 from etcdctl_remote.errors import Unreachable
@@ -20,7 +16,13 @@ from etcdctl_remote.etcd.files.stored_cluster import StoredCluster
 from etcdctl_remote.features.attach.installation.connections import AttachedConnections
 from etcdctl_remote.features.backups import damaged_members, save, surviving_logs
 from etcdctl_remote.features.backups.fetch import FetchedBackup
+from etcdctl_remote.features.backups.locations.folder import folder_of
+from etcdctl_remote.features.backups.salvage import replay
+from etcdctl_remote.features.backups.salvage.salvage import TemporaryEtcd
 from etcdctl_remote.features.backups.source import agreement
+from etcdctl_remote.features.backups.stored.agreement import Agreement, Confirmation
+from etcdctl_remote.features.backups.stored.manifest import Content
+from etcdctl_remote.features.backups.trial_member import DrillResult
 from etcdctl_remote.features.compare.compare import compare, compare_serving
 from etcdctl_remote.features.compare.comparison import advise
 from etcdctl_remote.features.patroni import old_keys, patroni
@@ -34,14 +36,12 @@ from etcdctl_remote.plan.journal_entries import journal_path
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.data import MoveAside
 from etcdctl_remote.remote.fleet import Fleet
-from etcdctl_remote.salvage import replay
-from etcdctl_remote.salvage.salvage import TemporaryEtcd
 from tests.simulation.damaged_cluster import WRITES, Base, Fate, HostWithFiles, OurWorld, TheirWorld, time_of
 from tests.simulation.machine import DATA
 from tests.simulation.member_files import replayed_keys
 from tests.simulation.rebuilds import LOG_READERS, RESTORE, Operator, new_operator
-from tests.unit.backups.manifests import manifest
 from tests.unit.features.backups.backup_files import put_backup, snapshot_bytes, with_checksums
+from tests.unit.features.backups.stored.manifests import manifest
 
 WITHOUT_QUORUM = Agreement(Confirmation.UNCONFIRMED, ("n1",), why="there was no quorum")
 _COMMAND = re.compile(r"`((?:backup --accept|start|recover|restore|replace-node|remove-node)\b[^`]*)`")

@@ -37,7 +37,7 @@ def command_result(stdout: str = "", stderr: str = "", exit: int = 0) -> Result:
 
 
 def list_aside(command: Command, node: str, kept: Collection[tuple[str, str]]) -> Result:
-    """Answer `data/list_aside` from the hosts and stamps of the folders that a world keeps."""
+    """Answer `backups/list_aside` from the hosts and stamps of the folders that a world keeps."""
     rows = (f"{command.args[0]}/moved-aside.{stamp}\t\t\n" for host, stamp in kept if host == node)
     return command_result("".join(rows))
 

@@ -19,13 +19,13 @@ from hashlib import sha256
 from itertools import count
 from typing import NamedTuple
 
-from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.listing import store_manifest
-from etcdctl_remote.backups.raw_database import append_checksum
 from etcdctl_remote.etcd.api.protobuf import message
-from etcdctl_remote.etcd_files.bbolt_writer import write_database
 from etcdctl_remote.features.auth import admin
 from etcdctl_remote.features.backups.fetch import FetchedBackup
+from etcdctl_remote.features.backups.locations.folder import Folder
+from etcdctl_remote.features.backups.salvage.bbolt_writer import write_database
+from etcdctl_remote.features.backups.stored.listing import store_manifest
+from etcdctl_remote.features.backups.stored.raw_database import append_checksum
 from etcdctl_remote.features.recovery.key_source import KeyRequest
 from etcdctl_remote.features.recovery.restore_keys import restore_keys
 from etcdctl_remote.observed.data.keys import Selection, to_base64
@@ -35,7 +35,7 @@ from etcdctl_remote.plan.steps.keys import WriteKeys
 from tests.simulation.cluster import ClusterWorld, Crash
 from tests.simulation.consent import unattended_consent
 from tests.simulation.kube_values import Stored
-from tests.unit.backups.manifests import NOW, manifest
+from tests.unit.features.backups.stored.manifests import NOW, manifest
 
 MAX_OPERATIONS = 128
 MAX_BYTES = 3 << 19  # 1.5 MiB; this and the line above are etcd's limits for a transaction

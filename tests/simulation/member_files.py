@@ -13,9 +13,9 @@ from etcdctl_remote.etcd.files import wal
 from etcdctl_remote.etcd.files.requests import written_keys
 from etcdctl_remote.etcd.files.revisions import Revisions
 from etcdctl_remote.etcd.files.wal_entries import MemberLog
-from etcdctl_remote.etcd_files.bbolt_writer import write_database
-from etcdctl_remote.salvage import replay
-from etcdctl_remote.salvage.files import MemberFiles
+from etcdctl_remote.features.backups.salvage import replay
+from etcdctl_remote.features.backups.salvage.bbolt_writer import write_database
+from etcdctl_remote.features.backups.salvage.files import MemberFiles
 
 LOG_NAME = "0000000000000000-0000000000000000.wal"
 TERM = 2

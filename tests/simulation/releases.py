@@ -35,8 +35,8 @@ from tests.simulation.builders import FAKE_ARCHIVE, blank_world
 from tests.simulation.cluster import ClusterWorld, run
 from tests.simulation.deployment import INVENTORY, Deployment
 from tests.simulation.machine import Machine
-from tests.unit.backups.manifests import manifest
 from tests.unit.features.backups.backup_files import snapshot_bytes, with_checksums
+from tests.unit.features.backups.stored.manifests import manifest
 
 ETCD_LINK = "/usr/local/bin/etcd"
 RELEASE_STEPS = (

@@ -15,9 +15,9 @@ from etcdctl_remote.desired.host.schedule import TIMER
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.features.auth.steps import ChangeAuth
+from etcdctl_remote.features.backups.steps.schedule import TakeBackup
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.plan.steps.clients import Reload, WriteClientFiles
-from etcdctl_remote.plan.steps.schedule import TakeBackup
 from etcdctl_remote.plan.steps.sharing import ShareStore
 from etcdctl_remote.remote.host import Command
 from tests.simulation.accounts import accounts_in
@@ -34,7 +34,7 @@ SCRIPTS_WITHOUT_OUTPUT = (
     "releases/read_v2",
     "etcdctl/read",
     "observe/connections",
-    "data/list_aside",
+    "backups/list_aside",
     "data/moved",
 )
 

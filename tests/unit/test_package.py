@@ -24,7 +24,14 @@ PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
 
 LINK = re.compile(r"\]\((?![a-z]+:|#)([^)#\s]+)")
 """Captures the target of a Markdown link, `](target)`, unless it is a URL or only an anchor."""
-EXTRAS = {"lab": ("lab/",), "offsite": ("backups/amazon.py", "backups/cloud.py", "backups/cloud_errors.py")}
+EXTRAS = {
+    "lab": ("lab/",),
+    "offsite": (
+        "features/backups/locations/amazon.py",
+        "features/backups/locations/cloud.py",
+        "features/backups/locations/cloud_errors.py",
+    ),
+}
 """For each extra, the files and folders that may import its packages."""
 ONLY_LIMITED = {"bcrypt"}
 """Dependencies of our dependencies, which are stated only to limit their version."""

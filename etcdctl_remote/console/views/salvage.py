@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from pathlib import Path
 
-from ...salvage.salvage import Salvaged
+from ...features.backups.salvage.salvage import Salvaged
 from ...values import untrusted
 
 

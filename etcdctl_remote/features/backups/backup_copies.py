@@ -8,22 +8,22 @@ from datetime import UTC, datetime
 from itertools import islice
 from pathlib import Path
 
-from ...backups import listing
-from ...backups.listing import read_backwards
-from ...backups.manifest import SUFFIX, Manifest, NoManifest
-from ...backups.on_nodes import read_node_schedule
-from ...backups.open import open_backup_store, open_backup_stores
-from ...backups.provenance import read_provenance
-from ...backups.store import Sent
-from ...backups.timer_folder import TimerFolder, read_timer_folder
 from ...desired.host import schedule
 from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
 from ...errors import Problem, split_answers
 from ...observed.data.copies import AFTER_LOSS, CopyKind, DataCopy
 from ...observed.state import ClusterState
-from ...salvage.findings import Examination, add_backup
 from .fetch import Fetcher
+from .locations.open import open_backup_store, open_backup_stores
+from .locations.store import Sent
+from .locations.timer_folder import TimerFolder, read_timer_folder
+from .salvage.findings import Examination, add_backup
+from .stored import listing
+from .stored.listing import read_backwards
+from .stored.manifest import SUFFIX, Manifest, NoManifest
+from .stored.on_nodes import read_node_schedule
+from .stored.provenance import read_provenance
 
 RECENT_BACKUPS = 10
 """How many backups of each location are looked at, the newest first."""

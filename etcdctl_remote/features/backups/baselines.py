@@ -19,12 +19,6 @@ from heapq import merge
 from operator import itemgetter
 from typing import TYPE_CHECKING
 
-from ...backups.agreement import Confirmation
-from ...backups.folder import folder_of
-from ...backups.listing import backup_pattern, read_backwards
-from ...backups.manifest import Manifest
-from ...backups.provenance import read_provenance
-from ...backups.store import BackupStore
 from ...desired.inventory.abilities import has_programs
 from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
@@ -34,6 +28,12 @@ from ...observed.member.member_state import Endpoint
 from ...plan.journal_entries import Baseline, entries, journal_path, read_lines
 from ...values.codes import Coded
 from ...values.untrusted import HEX
+from .locations.folder import folder_of
+from .locations.store import BackupStore
+from .stored.agreement import Confirmation
+from .stored.listing import backup_pattern, read_backwards
+from .stored.manifest import Manifest
+from .stored.provenance import read_provenance
 
 if TYPE_CHECKING:
     from ...engine.session.session import Session

@@ -9,11 +9,11 @@ from ...errors import Refused, mark_unchanged
 from ...observed.data.copies import CopyKind, CopyRanking, DataCopy, is_provably_newer
 from ...observed.diagnosis.best_copy import advise_rebuild, command_for, describe
 from ...observed.diagnosis.remedies import RESTORE
-from ...salvage.salvage import PARTIAL, nothing_to_salvage_error
 from ...values.codes import Coded
 from .copy_survey import CopySurvey
 from .damaged_members import OtherCopies, SalvageRequest
 from .newer_data import outvoted_members
+from .salvage.salvage import PARTIAL, nothing_to_salvage_error
 from .surviving_logs import Survivor, furthest, keep_agreeing_logs, refuse_unread
 
 

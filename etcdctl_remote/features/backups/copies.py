@@ -13,18 +13,18 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cached_property
 
-from ...backups.cloud import Bucket
-from ...backups.listing import manifest_files, read_best_manifest, read_listing
-from ...backups.manifest import Manifest, NoManifest
-from ...backups.marks import BackupMark, find_marks
-from ...backups.order import newest_first
-from ...backups.provenance import Provenance
-from ...backups.store import BackupStore
-from ...backups.versioned_buckets import hidden_backup, hidden_backups
 from ...desired.inventory.backup_locations import copy_command, is_address
 from ...errors import Failed, Problem, Refused, UsageError, mark_unchanged, message_without_host
 from ...local.installed import page
 from .latest_doubts import WHOLE_RESTORE, BackupUse, refuse_doubtful
+from .locations.cloud import Bucket
+from .locations.store import BackupStore
+from .locations.versioned_buckets import hidden_backup, hidden_backups
+from .stored.listing import manifest_files, read_best_manifest, read_listing
+from .stored.manifest import Manifest, NoManifest
+from .stored.marks import BackupMark, find_marks
+from .stored.order import newest_first
+from .stored.provenance import Provenance
 
 NOTHING_WAS_CHANGED = "nothing was changed"
 BEHIND_MARKER = "was deleted, but is still stored behind a delete marker"

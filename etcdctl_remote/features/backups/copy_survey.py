@@ -18,7 +18,6 @@ from functools import cached_property
 from itertools import chain
 from pathlib import Path
 
-from ...backups.local_files import explain_errors
 from ...desired.inventory.abilities import has_start_guard
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.cache import work_folder
@@ -32,14 +31,15 @@ from ...observed.diagnosis.split import describe_split
 from ...observed.member.member_state import Endpoint
 from ...observed.state import ClusterState, Data
 from ...plan.journal_entries import DataDecision
-from ...salvage.findings import Examination
-from ...salvage.method import Outcome
 from ..patroni import old_keys
 from .backup_copies import add_backup_for_log_gap, list_backups
 from .damaged_members import examine_files
 from .host_copies import MovedFolder, read_moved_folders
 from .newer_data import outvoted_members, remember_outvoted
 from .newer_records import NewerMembers, newer_records, undecided_nodes
+from .salvage.findings import Examination
+from .salvage.method import Outcome
+from .stored.local_files import explain_errors
 from .surviving_logs import Survivor, read_logs
 
 

@@ -7,8 +7,6 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from ...backups.local_files import explain_errors
-from ...backups.programs import unpack_local_programs
 from ...desired.etcd import versions
 from ...desired.inventory.abilities import has_programs
 from ...desired.inventory.model import Version
@@ -20,12 +18,14 @@ from ...errors import Refused, mark_unchanged
 from ...etcd.files.wal_entries import MemberLog
 from ...observed.data.v2_store import is_v2_on
 from ...observed.state import ClusterState, quorum
-from ...salvage.findings import Examination, examine
-from ...salvage.method import Outcome
-from ...salvage.replay import replay_on_host
-from ...salvage.salvage import Salvaged, TemporaryEtcd, describe, salvage
 from .drill import DrillSite
 from .member_download import DOWNLOAD, download_member_files
+from .programs import unpack_local_programs
+from .salvage.findings import Examination, examine
+from .salvage.method import Outcome
+from .salvage.replay import replay_on_host
+from .salvage.salvage import Salvaged, TemporaryEtcd, describe, salvage
+from .stored.local_files import explain_errors
 from .surviving_logs import version_on
 
 

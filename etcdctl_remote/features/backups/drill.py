@@ -8,11 +8,6 @@ from datetime import UTC, datetime
 from functools import cached_property, partial
 from pathlib import Path
 
-from ...backups import drill
-from ...backups.drill import DrillResult, NoRoom
-from ...backups.manifest import Content, Drill
-from ...backups.programs import unpack_local_programs
-from ...backups.store import Sent
 from ...desired.inventory.abilities import allows, has_programs
 from ...desired.inventory.model import Version
 from ...desired.layout import Layout
@@ -23,6 +18,11 @@ from ...errors import Failed, Refused, Unreachable
 from ...observed.state import ClusterState, HostState
 from ...values.quantities import pluralize
 from ..compare.stall import prepare_hash
+from . import trial_member
+from .locations.store import Sent
+from .programs import unpack_local_programs
+from .stored.manifest import Content, Drill
+from .trial_member import DrillResult, NoRoom
 
 
 @dataclass(frozen=True)
@@ -78,12 +78,12 @@ class DrillSite:
         return {**here, **{name: partial(self._restore_on_node, name) for name in self._nodes()}}
 
     def _restore_here(self, programs: Path, snapshot: Path, sent: Sent, compact: int) -> DrillResult:
-        return drill.drill_locally(programs, snapshot, spool_dir(), compact)
+        return trial_member.drill_locally(programs, snapshot, spool_dir(), compact)
 
     def _restore_on_node(self, name: str, snapshot: Path, sent: Sent, compact: int) -> DrillResult:
         host = self.session.fleet.hosts[name]
         programs = Layout.release(self.version)
-        return drill.drill_on_node(host, programs, snapshot, compact, sent=sent)
+        return trial_member.drill_on_node(host, programs, snapshot, compact, sent=sent)
 
     def _nodes(self) -> list[str]:
         """List the nodes that have this version, the leader last."""
@@ -141,8 +141,10 @@ def ask_for_content(site: DrillSite, source: HostState, in_snapshot: Content) ->
     obstacle = prepare_hash(host, site.state) if is_after_compaction else ""
     hashed = is_after_compaction and not obstacle
     try:
-        in_member = drill.read_content_at(host, source.installed.client, in_snapshot.revision, hashed=hashed)
-    except drill.Compacted:
+        in_member = trial_member.read_content_at(
+            host, source.installed.client, in_snapshot.revision, hashed=hashed
+        )
+    except trial_member.Compacted:
         why = f"it has already compacted revision {in_snapshot.revision}"
         return None, f"the backup was not compared with {source.node}: {why}"
     except (Failed, Unreachable) as problem:

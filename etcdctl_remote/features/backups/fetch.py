@@ -15,16 +15,6 @@ from functools import cached_property
 from itertools import islice
 from pathlib import Path
 
-from ...backups.certificates import find_certificates
-from ...backups.folder import Folder
-from ...backups.manifest import Content, Manifest, pki_of
-from ...backups.open import Ask, open_backup_file, open_backup_store, open_backup_stores
-from ...backups.packed import unpack
-from ...backups.provenance import read_provenance
-from ...backups.raw_database import append_checksum, is_database
-from ...backups.seal import SUFFIX as SEALED
-from ...backups.seal import unseal
-from ...backups.store import BackupStore, Check, Sent, at_most
 from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec, Version
 from ...engine.session.task_policy import BackupRecord
@@ -38,6 +28,16 @@ from ...plan.steps import snapshot
 from ...values.untrusted import URL, line
 from .copies import NOTHING_WAS_CHANGED, Copy, find_latest, find_named
 from .latest_doubts import WHOLE_RESTORE, BackupUse
+from .locations.folder import Folder
+from .locations.open import Ask, open_backup_file, open_backup_store, open_backup_stores
+from .locations.store import BackupStore, Check, Sent, at_most
+from .stored.certificates import find_certificates
+from .stored.manifest import Content, Manifest, pki_of
+from .stored.packed import unpack
+from .stored.provenance import read_provenance
+from .stored.raw_database import append_checksum, is_database
+from .stored.seal import SUFFIX as SEALED
+from .stored.seal import unseal
 
 LATEST = "latest"
 MAX_MEMBERS = 50

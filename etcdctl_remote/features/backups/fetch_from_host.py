@@ -17,10 +17,6 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from ...backups import listing
-from ...backups.folder import folder_of
-from ...backups.local_files import explain_errors
-from ...backups.timer_folder import TimerFolder, read_timer_folder
 from ...desired.host import schedule
 from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
@@ -29,15 +25,19 @@ from ...engine.session.session import Session
 from ...engine.session.stray_records import read_strays
 from ...errors import Unreachable, UsageError, mark_unchanged
 from ...observed.state import ClusterState
-from ...salvage.findings import Examination
-from ...salvage.method import Outcome
-from ...salvage.salvage import Salvaged, describe, nothing_to_salvage_error, salvage
 from ...values.untrusted import line
 from .backup_copies import add_backup_for_log_gap, list_backups, store_of_one_backup
 from .damaged_members import choose_temporary_etcd, examine_files, replay_version
 from .drill import DrillSite
 from .fetch import FetchedBackup, Fetcher, read_members
 from .host_copies import MovedFolder, member_paths, read_folders_of
+from .locations.folder import folder_of
+from .locations.timer_folder import TimerFolder, read_timer_folder
+from .salvage.findings import Examination
+from .salvage.method import Outcome
+from .salvage.salvage import Salvaged, describe, nothing_to_salvage_error, salvage
+from .stored import listing
+from .stored.local_files import explain_errors
 
 _NAME = re.compile("[A-Za-z0-9._-]{1,200}")
 MAX_SHOWN = 20

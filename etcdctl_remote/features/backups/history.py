@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from ...backups.agreement import Agreement, Confirmation
-from ...backups.manifest import Manifest
 from ...desired.inventory.abilities import has_store
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.histories import CODE, find_doubt
@@ -13,6 +11,8 @@ from ...engine.session.records import Records
 from ...observed.diagnosis.other_clusters import own_cluster_ids
 from ...observed.state import ClusterState
 from ...values.codes import Coded
+from .stored.agreement import Agreement, Confirmation
+from .stored.manifest import Manifest
 
 
 @dataclass(frozen=True)

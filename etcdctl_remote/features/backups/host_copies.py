@@ -11,7 +11,6 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from ... import scripts
-from ...backups.on_nodes import parse_time
 from ...desired.layout import Layout
 from ...engine.session.session import Session
 from ...engine.session.stray_records import read_strays
@@ -21,6 +20,7 @@ from ...observed.state import ClusterState
 from ...plan.journal_entries import StrayData
 from ...plan.steps.data import ASIDE
 from ...remote.host import Command, Host
+from .stored.on_nodes import parse_time
 
 _ENDING = r"\.[A-Za-z0-9][A-Za-z0-9._-]{0,99}"
 _PLACES = f"{_ENDING}|(?:{_ENDING})?/{ASIDE}{_ENDING}"
@@ -75,7 +75,7 @@ def read_folders_of(
     by_path = {stray.data: stray for stray in strays if stray.host == host.name}  # the last record counts
     words = (paths.data, paths.wal or "")
     about = "look for data that was moved aside"
-    answer = host.run(Command(scripts.load("data/list_aside"), (*words, *by_path), about, writes=False))
+    answer = host.run(Command(scripts.load("backups/list_aside"), (*words, *by_path), about, writes=False))
     return [*parse_folders(host.name, answer.text, *words), *_parse_strays(answer.text, by_path)]
 
 

@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from ...backups.losses import describe_fewer_keys, recent_losses
-from ...backups.manifest import Manifest
-from ...backups.marks import BackupMark, Marks, marked, since_acceptance
 from ...errors import Refused, mark_unchanged
 from ...values.codes import Coded
 from ...values.quantities import pluralize
+from .stored.losses import describe_fewer_keys, recent_losses
+from .stored.manifest import Manifest
+from .stored.marks import BackupMark, Marks, marked, since_acceptance
 
 MAX_CHOICES = 3
 """How many backups from before a loss are named."""

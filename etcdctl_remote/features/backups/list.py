@@ -8,20 +8,20 @@ from datetime import datetime, timedelta
 from functools import partial
 from pathlib import Path
 
-from ...backups.damaged_files import without_damaged
-from ...backups.listing import Listing, read_listing
-from ...backups.losses import describe_fewer_keys, recent_losses
-from ...backups.manifest import Manifest
-from ...backups.marks import find_marks, since_acceptance
-from ...backups.provenance import read_provenance
-from ...backups.retention import Decision, decide_retention
-from ...backups.store import BackupStore
-from ...backups.versioned_buckets import HiddenBackup, hidden_backups, keeps_deleted
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session import prometheus
 from ...engine.session.prometheus import Sample
 from ...errors import Problem
 from ...remote.fleet import Fleet
+from .locations.store import BackupStore
+from .locations.versioned_buckets import HiddenBackup, hidden_backups, keeps_deleted
+from .stored.damaged_files import without_damaged
+from .stored.listing import Listing, read_listing
+from .stored.losses import describe_fewer_keys, recent_losses
+from .stored.manifest import Manifest
+from .stored.marks import find_marks, since_acceptance
+from .stored.provenance import read_provenance
+from .stored.retention import Decision, decide_retention
 
 _HELP = {
     "backup_store_up": "1 if the backup location could be read, else 0.",

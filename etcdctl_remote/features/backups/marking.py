@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ...backups.listing import read_listing
-from ...backups.manifest import Manifest
-from ...backups.marks import BackupMark, store_mark
-from ...backups.open import open_backup_store
-from ...backups.provenance import read_provenance
 from ...engine.rollout.restore_state import RestoreNote
 from ...engine.session.session import Session
 from ...errors import Problem
+from .locations.open import open_backup_store
+from .stored.listing import read_listing
+from .stored.manifest import Manifest
+from .stored.marks import BackupMark, store_mark
+from .stored.provenance import read_provenance
 
 
 def mark_undone(session: Session, note: RestoreNote) -> None:

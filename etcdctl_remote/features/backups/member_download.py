@@ -6,13 +6,13 @@ from collections.abc import Callable
 from pathlib import Path
 
 from ... import scripts
-from ...backups import packed
 from ...errors import Failed, mark_unchanged
 from ...local.spool import refuse_full
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host
-from ...salvage.files import MemberFiles, unpack_member_files
 from ...values.untrusted import line
+from .salvage.files import MemberFiles, unpack_member_files
+from .stored import packed
 
 DOWNLOAD = "download a copy of the database and the log"
 
@@ -31,7 +31,7 @@ def download_member_files(
     """
     data, _ = places
     words = (*places, "as-they-are") if as_they_are else places
-    command = Command(scripts.load("salvage/send_files"), words, DOWNLOAD, writes=False)
+    command = Command(scripts.load("backups/salvage/send_files"), words, DOWNLOAD, writes=False)
     archive = folder / f"{host.name}.tar"
     errors = ErrorTail()
     with archive.open("wb") as file:

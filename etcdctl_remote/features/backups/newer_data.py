@@ -15,7 +15,6 @@ from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...backups.agreement import Agreement, Confirmation
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.session import Session
 from ...errors import Problem
@@ -27,6 +26,7 @@ from ...plan.journal_entries import Baseline, DataDecision, NewerMember
 from ..patroni import old_keys
 from .baselines import local_baselines, revision_fall, stored_fall_since
 from .newer_records import NewerMembers, newer_records, undecided_nodes
+from .stored.agreement import Agreement, Confirmation
 from .surviving_logs import Survivor, read_logs, same_cluster
 
 SMALL_DATABASE = 8 << 20

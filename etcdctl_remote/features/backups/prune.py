@@ -6,14 +6,14 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
-from ...backups.manifest import Manifest
-from ...backups.marks import marks_of
-from ...backups.store import BackupStore
 from ...engine.session.consent import Declined
 from ...errors import Problem
 from ...plan.events import Listener, StepDone, StepFailed, StepStarted
 from .copies import newest_lines
 from .list import Listings, StoreListing
+from .locations.store import BackupStore
+from .stored.manifest import Manifest
+from .stored.marks import marks_of
 
 
 @dataclass(frozen=True)

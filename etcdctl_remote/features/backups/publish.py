@@ -11,12 +11,6 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from threading import Event
 
-from ...backups import store as backups
-from ...backups.drill import ROOM
-from ...backups.folder import Folder
-from ...backups.manifest import SUFFIX, Manifest, pki_of
-from ...backups.seal import SUFFIX as SEALED
-from ...backups.seal import seal
 from ...desired.inventory.summary import recipient_key
 from ...engine.session.progress import StageReporter
 from ...engine.session.session import Session
@@ -25,7 +19,13 @@ from ...local.background import start_in_background
 from ...local.spool import write
 from ...pki.history import AUTHORITIES
 from ...values.codes import Coded, with_code
+from .locations import store as backups
+from .locations.folder import Folder
 from .signing import sign_and_record
+from .stored.manifest import SUFFIX, Manifest, pki_of
+from .stored.seal import SUFFIX as SEALED
+from .stored.seal import seal
+from .trial_member import ROOM
 
 
 @dataclass(frozen=True)

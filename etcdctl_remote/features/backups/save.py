@@ -30,14 +30,6 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from statistics import median
 
-from ...backups import store as backups
-from ...backups.agreement import Agreement, Confirmation
-from ...backups.drill import Unrestorable
-from ...backups.local_files import explain_errors
-from ...backups.losses import describe_fewer_keys
-from ...backups.manifest import CLOCK_TOLERANCE, Drill, KeyCount, Manifest, name_of
-from ...backups.marks import BackupMark, store_mark
-from ...backups.open import open_backup_stores
 from ...desired.host.schedule import LOSS_DAYS
 from ...desired.inventory.abilities import has_programs, has_store
 from ...desired.inventory.model import ClusterSpec, Version
@@ -63,11 +55,19 @@ from .baselines import baseline_of, newest_backups, read_baselines, revision_fal
 from .damaged_members import SalvageRequest
 from .drill import DrillSite, drill_and_compare
 from .history import choose_history
+from .locations import store as backups
+from .locations.open import open_backup_stores
 from .newer_advice import describe_newer
 from .newer_data import accept_serving_data, detect_newer_members, follow_acceptance
 from .newer_records import NewerMembers, newer_records, undecided_nodes
 from .publish import SavedBackup, SnapshotFile, publish
 from .source import DownloadedSnapshot, choose_member, save_from_majority, save_from_member
+from .stored.agreement import Agreement, Confirmation
+from .stored.local_files import explain_errors
+from .stored.losses import describe_fewer_keys
+from .stored.manifest import CLOCK_TOLERANCE, Drill, KeyCount, Manifest, name_of
+from .stored.marks import BackupMark, store_mark
+from .trial_member import Unrestorable
 from .without_quorum import save_from_remains
 
 

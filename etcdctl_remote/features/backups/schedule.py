@@ -14,7 +14,6 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from zlib import crc32
 
-from ...backups.on_nodes import OnNode, read_node_schedule
 from ...desired.host import schedule
 from ...desired.host.schedule import Schedule
 from ...desired.inventory.durations import duration, parse_duration
@@ -31,8 +30,9 @@ from ...observed.state import ClusterState, HostState
 from ...pki.store import Store
 from ...plan.reconcile import diffs, files_to_write, write_steps
 from ...plan.step import Plan, Stage, Step
-from ...plan.steps.schedule import InstallTimer, TakeBackup
 from ...values.quantities import size
+from .steps.schedule import InstallTimer, TakeBackup
+from .stored.on_nodes import OnNode, read_node_schedule
 
 LATE_AFTER_INTERVALS = 2
 """Intervals without a new backup that count as late. One node may miss its turn; then the next one takes over."""

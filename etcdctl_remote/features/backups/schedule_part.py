@@ -9,14 +9,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ...backups.on_nodes import OnNode
 from ...engine.change import ChangeRun, Part
 from ...engine.session.session import Session
 from ...errors import Problem
 from ...plan.step import Fact, Plan
 from ...plan.steps.node import WriteFiles
-from ...plan.steps.schedule import InstallTimer, TakeBackup
 from . import schedule
+from .steps.schedule import InstallTimer, TakeBackup
+from .stored.on_nodes import OnNode
 
 AFTERWARDS = Fact(
     "at the end, the backup schedule is updated where needed, and then takes a backup if one is due"

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ...backups.manifest import Manifest
-from ...backups.provenance import sign_manifest
 from ...desired.inventory.abilities import has_store
 from ...engine.session.session import Session
 from ...errors import Problem
 from ...pki.backup_key import FILE
 from ...plan.events import BackedUp
+from .stored.manifest import Manifest
+from .stored.provenance import sign_manifest
 
 
 def sign_and_record(session: Session, manifest: Manifest) -> Manifest:

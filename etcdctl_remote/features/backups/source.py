@@ -6,7 +6,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from ...backups.agreement import Agreement, Confirmation
 from ...desired.inventory.model import Version
 from ...desired.layout import Layout
 from ...engine.session.progress import StageReporter
@@ -20,6 +19,7 @@ from ...plan.quorum_view import quorum_view
 from ...plan.steps import snapshot
 from ..compare.compare import compare_for_backup
 from ..compare.comparison import Comparison
+from .stored.agreement import Agreement, Confirmation
 
 
 @dataclass(frozen=True)

@@ -16,12 +16,12 @@ from ...engine.session.session import Session
 from ...errors import Failed, Refused, error_text
 from ...etcd.files.wal import FILE_NAME, RESTORED_TERM, Reading, Tail
 from ...observed.state import ClusterState, Data, HostState
-from ...plan.steps.recover import SnapshotFromData
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host
 from ...values.untrusted import digits, line
 from ..compare.compare import compare_files
 from ..compare.refusals import refusal
+from .steps.recover import SnapshotFromData
 
 MAX_HEADER_BYTES = 1 << 10
 """The maximum size of the two header lines that come before a file."""
@@ -166,7 +166,7 @@ def _read_log(host: Host, state: HostState) -> Survivor:
 
 
 class _LogReceiver:
-    """Takes the output of `restore/send_log`: a line `UNIX_TIME DATABASE_BYTES`, a line with the file's name, the file."""
+    """Takes the output of `backups/restore/send_log`: a line `UNIX_TIME DATABASE_BYTES`, a line with the file's name, the file."""
 
     def __init__(self) -> None:
         self.head = bytearray()
@@ -196,7 +196,7 @@ def _read_log_file(host: Host, data_dir: str, wal_dir: str, back: int) -> Surviv
     receiver = _LogReceiver()
     errors = ErrorTail()
     command = Command(
-        scripts.load("restore/send_log"),
+        scripts.load("backups/restore/send_log"),
         (data_dir, wal_dir, str(back)),
         about=f"read the end of the log in {log_dir}",
         writes=False,

@@ -13,12 +13,6 @@ from datetime import UTC, datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from ...backups.drill import DrillResult, Unrestorable
-from ...backups.listing import read_listing, store_manifest
-from ...backups.manifest import Drill, Manifest
-from ...backups.order import newest_first
-from ...backups.provenance import Provenance, read_provenance
-from ...backups.store import BackupStore, Sent
 from ...desired.inventory.model import Version
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.session.progress import LAPTOP, StageReporter
@@ -29,7 +23,13 @@ from ...values.codes import Coded
 from .copies import newest_lines
 from .drill import DrillSite, describe
 from .fetch import Fetcher
+from .locations.store import BackupStore, Sent
 from .signing import sign_and_record
+from .stored.listing import read_listing, store_manifest
+from .stored.manifest import Drill, Manifest
+from .stored.order import newest_first
+from .stored.provenance import Provenance, read_provenance
+from .trial_member import DrillResult, Unrestorable
 
 
 @dataclass(frozen=True)

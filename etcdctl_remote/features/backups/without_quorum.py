@@ -12,7 +12,6 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from ...backups.agreement import NO_QUORUM, Agreement, Confirmation
 from ...backups.differences import History
 from ...engine.rollout.checks.release import version_of
 from ...engine.session.cache import work_folder
@@ -24,14 +23,15 @@ from ...observed.state import ClusterState
 from ...plan.journal_entries import Baseline
 from ...plan.step import ignore_progress
 from ...plan.steps import snapshot
-from ...plan.steps.recover import Unreadable
-from ...salvage.salvage import NothingTrue
 from ..compare.compare import compare_files
 from ..compare.comparison import Comparison
 from .best_member import choose_member, evidence_for
 from .copy_survey import CopySurvey
 from .damaged_members import SalvageRequest, salvage_member
+from .salvage.salvage import NothingTrue
 from .source import DownloadedSnapshot, agreement
+from .steps.recover import Unreadable
+from .stored.agreement import NO_QUORUM, Agreement, Confirmation
 from .surviving_logs import Survivor, plan_snapshot, read_logs
 
 

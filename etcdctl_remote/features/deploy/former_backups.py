@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from ...backups.listing import read_listing as list_backups
-from ...backups.open import open_backup_store
 from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem
+from ..backups.locations.open import open_backup_store
+from ..backups.stored.listing import read_listing as list_backups
 
 
 def backups_note(cluster: ClusterSpec) -> str:

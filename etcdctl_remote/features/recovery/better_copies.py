@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ...backups.losses import is_loss_of_keys
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
 from ...errors import Refused, mark_unchanged
@@ -32,6 +31,7 @@ from ..backups.copy_survey import CopySurvey
 from ..backups.fetch import FetchedBackup
 from ..backups.newer_advice import DataChoice
 from ..backups.newer_data import detect_newer_members
+from ..backups.stored.losses import is_loss_of_keys
 from ..backups.surviving_logs import read_logs
 
 

@@ -14,9 +14,9 @@ from ...observed.diagnosis.member_lists import nodes_with_wrong_list
 from ...observed.state import ClusterState, Data, HostState
 from ...plan import conditions
 from ...plan.step import Detail, Plan, Stage
-from ...plan.steps.recover import CrashesEtcd, Unreadable
 from ...values.dangers import Danger, Purpose
 from ...values.quantities import pluralize
+from ..backups.steps.recover import CrashesEtcd, Unreadable
 from ..backups.surviving_logs import Survivor, furthest, read_logs, require_log, same_cluster
 from . import rebuild
 from .hints import UNDO_HINT, hint_on_failure

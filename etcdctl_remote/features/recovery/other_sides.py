@@ -10,9 +10,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from ...backups.differences import History, differences
-from ...backups.manifest import name_of
 from ...backups.other_keys import OtherKeys, other_keys, read_digests
-from ...backups.seal import SUFFIX as SEALED
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
@@ -25,6 +23,8 @@ from ...plan.steps.snapshot import fetch_file
 from ...values import untrusted
 from ...values.quantities import pluralize
 from ..backups.save import back_up_stopped_member
+from ..backups.stored.manifest import name_of
+from ..backups.stored.seal import SUFFIX as SEALED
 from ..backups.surviving_logs import Survivor
 
 LONGEST_PREFIX = 60  # in bytes; the advised command cuts a longer one, and so selects more keys

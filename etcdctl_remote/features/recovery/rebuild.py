@@ -15,7 +15,6 @@ from datetime import datetime
 from functools import cached_property
 from pathlib import Path
 
-from ...backups.manifest import Content
 from ...desired.host.identity import Identity, cluster_id, member_id
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
@@ -39,6 +38,7 @@ from ...plan.steps.node import Remove
 from ...plan.steps.restore import PREPARED, Places, PrepareData, SwapData
 from ...values.secret import Login
 from ..adoption.old_units import replace_old_unit, with_our_units
+from ..backups.stored.manifest import Content
 from ..backups.surviving_logs import Survivor, plan_snapshot, version_on
 from ..deploy.start_stop import DEADLINE
 from ..patroni.old_keys import OldKeys

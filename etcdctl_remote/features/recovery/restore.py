@@ -27,8 +27,6 @@ from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 
-from ...backups.drill import DrillResult
-from ...backups.manifest import Content
 from ...desired.inventory.model import ClusterSpec
 from ...engine.confirmation import confirm_and_execute
 from ...engine.installation.choice import installation_of
@@ -42,6 +40,8 @@ from ...plan.step import LossNote, Plan, Stage
 from ..backups.drill import DrillSite
 from ..backups.fetch import FetchedBackup
 from ..backups.fetch_from_host import ChosenBackup, HostCopy
+from ..backups.stored.manifest import Content
+from ..backups.trial_member import DrillResult
 from ..patroni import old_keys
 from ..patroni.rebuild_pause import Pause
 from . import backup_checks, other_members, rebuild, resume, revisions

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import UTC, datetime
 
-from ...backups.certificates import find_certificates
 from ...desired.inventory.abilities import has_store
 from ...desired.inventory.model import CaKeySpec, ClusterSpec
 from ...engine.session.consent import Consent
@@ -22,6 +21,7 @@ from ...plan.step import Plan
 from ...values.dangers import Circumstance, Danger
 from ..backups.fetch import FetchedBackup, usable_stores
 from ..backups.fetch_from_host import HostCopy
+from ..backups.stored.certificates import find_certificates
 from ..certificates import restore as certs_restore
 
 

@@ -11,17 +11,17 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from ...backups.local_files import explain_errors
-from ...backups.programs import unpack_local_programs
 from ...desired.etcd import versions
 from ...desired.inventory.model import ReleaseSpec
 from ...engine.session.cache import cache_dir, work_folder
 from ...errors import Problem, Refused, UsageError, mark_unchanged
 from ...local import durable
-from ...salvage.files import MemberFiles, find_member_files, unpack_member_files
-from ...salvage.findings import add_backup, examine
-from ...salvage.method import Outcome
-from ...salvage.salvage import (
+from ...values.quantities import size
+from ..backups.programs import unpack_local_programs
+from ..backups.salvage.files import MemberFiles, find_member_files, unpack_member_files
+from ..backups.salvage.findings import add_backup, examine
+from ..backups.salvage.method import Outcome
+from ..backups.salvage.salvage import (
     PARTIAL,
     Salvaged,
     Stage,
@@ -30,7 +30,7 @@ from ...salvage.salvage import (
     nothing_to_salvage_error,
     salvage,
 )
-from ...values.quantities import size
+from ..backups.stored.local_files import explain_errors
 
 Tell = Callable[[str], None]
 _ALLOW_ARM64 = {"ETCD_UNSUPPORTED_ARCH": "arm64"}  # older releases do not start on arm64 without this

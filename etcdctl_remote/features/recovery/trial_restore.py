@@ -6,13 +6,13 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC
 
-from ...backups.drill import DrillResult, NoRoom
 from ...desired.inventory.model import Version
 from ...engine.session.progress import single_stage
 from ...errors import Refused
 from ...etcd.files.stored_cluster import stored_cluster
 from ..backups.drill import DrillSite, describe
 from ..backups.fetch import FetchedBackup
+from ..backups.trial_member import DrillResult, NoRoom
 
 
 def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> DrillResult | None:

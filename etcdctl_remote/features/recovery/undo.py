@@ -42,9 +42,9 @@ from ...observed.state import ClusterState, quorum
 from ...plan.quorum_gate import Risk
 from ...plan.step import LossNote, Plan, Stage
 from ...plan.steps.data import ASIDE
-from ...plan.steps.recover import Unreadable
 from ...values.dangers import Circumstance, Danger, Purpose
 from ..backups.marking import mark_undone
+from ..backups.steps.recover import Unreadable
 from ..backups.surviving_logs import Survivor, furthest, keep_agreeing_logs, read_logs
 from ..patroni import old_keys
 from ..patroni.old_keys import OldKeys

@@ -5,13 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from ...backups.drill import Compacted, read_content_at
-from ...backups.manifest import Content
 from ...engine.session.session import ConfirmedSession
 from ...errors import Failed
 from ...observed.state import ClusterState
 from ..auth import node_users
 from ..backups.drill import describe
+from ..backups.stored.manifest import Content
+from ..backups.trial_member import Compacted, read_content_at
 from ..compare.stall import prepare_hash
 from ..patroni import old_keys
 from .revisions import first_revision

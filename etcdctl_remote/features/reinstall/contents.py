@@ -17,8 +17,8 @@ from ...etcd.files.database_check import key_of
 from ...etcd.files.requests import adds_user, written_keys
 from ...etcd.files.wal_entries import MemberLog
 from ...observed.connectivity.setup import Url, urls_in
-from ...salvage.files import MemberFiles
 from ...values import untrusted
+from ..backups.salvage.files import MemberFiles
 
 _COMPACTIONS = (b"scheduledCompactRev", b"finishedCompactRev")
 _FIRST_REVISION = 1

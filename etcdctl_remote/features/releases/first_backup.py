@@ -11,12 +11,6 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 
-from ...backups.listing import Listing, read_listing
-from ...backups.manifest import Manifest
-from ...backups.marks import BackupMark, find_marks, marked, store_mark
-from ...backups.open import open_backup_store
-from ...backups.provenance import read_provenance
-from ...backups.store import BackupStore
 from ...desired.inventory.model import Version
 from ...engine.session.cache import work_folder
 from ...engine.session.consent import Consent
@@ -24,7 +18,13 @@ from ...engine.session.session import Session
 from ...errors import Failed, Problem
 from ...plan.step import Plan
 from ...values.dangers import Circumstance, Danger
+from ..backups.locations.open import open_backup_store
+from ..backups.locations.store import BackupStore
 from ..backups.save import BackupRequest, backup, refuse_locked_out, seal_pki
+from ..backups.stored.listing import Listing, read_listing
+from ..backups.stored.manifest import Manifest
+from ..backups.stored.marks import BackupMark, find_marks, marked, store_mark
+from ..backups.stored.provenance import read_provenance
 
 RECENT = timedelta(days=1)
 """The maximum age of the backup that an interrupted or paused change relies on."""

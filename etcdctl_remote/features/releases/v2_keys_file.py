@@ -8,9 +8,6 @@ from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass
 from datetime import datetime
 
-from ...backups.manifest import name_of
-from ...backups.seal import SUFFIX as SEALED
-from ...backups.store import BackupStore
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
 from ...errors import Failed, Problem
@@ -18,7 +15,10 @@ from ...local.spool import write
 from ...observed.data.v2_store import V2Key
 from ...pki.keyring import encrypt
 from ...values.secret import Secret
+from ..backups.locations.store import BackupStore
 from ..backups.publish import recipients
+from ..backups.stored.manifest import name_of
+from ..backups.stored.seal import SUFFIX as SEALED
 
 SUFFIX = ".v2-keys.json"
 """What the file adds to the name of a backup. It is no backup and belongs to none, so pruning never deletes it."""

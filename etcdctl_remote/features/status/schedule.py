@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import UTC, datetime
 
-from ...backups.on_nodes import OnNode, read_node_schedule
 from ...engine.session.session import Session
 from ...observed.state import ClusterState
 from ...values.codes import Coded
 from ..backups.schedule import LATE_AFTER_INTERVALS, is_late, most_common_schedule
+from ..backups.stored.on_nodes import OnNode, read_node_schedule
 
 
 def schedule_faults(session: Session, state: ClusterState) -> Iterator[Coded]:

@@ -22,10 +22,6 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from ...backups.folder import Folder
-from ...backups.manifest import STAMP
-from ...backups.open import open_backup_store
-from ...backups.store import BackupStore, at_most
 from ...desired.inventory.model import SharedSpec
 from ...desired.inventory.summary import recipient_key
 from ...engine.session.cache import work_folder
@@ -41,6 +37,10 @@ from ...pki.history import Stamp
 from ...pki.keyring import decrypt, encrypt
 from ...pki.store import Store
 from ...plan.step import Plan
+from ..backups.locations.folder import Folder
+from ..backups.locations.open import open_backup_store
+from ..backups.locations.store import BackupStore, at_most
+from ..backups.stored.manifest import STAMP
 from ..certificates.restore import staging_store, swap_in
 from .store_check import read_records, token_of
 

@@ -12,16 +12,16 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from itertools import accumulate
 
-from ...backups.listing import read_listing
-from ...backups.open import open_backup_store
-from ...backups.provenance import read_provenance
-from ...backups.store import BackupStore
 from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.durations import duration
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem, Refused
 from ...plan.journal_entries import Entry
 from ...values.untrusted import MAX_INT64
+from ..backups.locations.open import open_backup_store
+from ..backups.locations.store import BackupStore
+from ..backups.stored.listing import read_listing
+from ..backups.stored.provenance import read_provenance
 
 
 @dataclass(frozen=True)

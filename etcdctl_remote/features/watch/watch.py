@@ -9,13 +9,13 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
-from ...backups.open import open_backup_stores
-from ...backups.store import BackupStore
 from ...engine.session.session import Session
 from ...errors import Failed, Problem
 from ...local.background import start_thread
 from ...values.secret import Secret
 from ..backups.list import Listings, StoreListing, read_listings
+from ..backups.locations.open import open_backup_stores
+from ..backups.locations.store import BackupStore
 from .readers import NodeReader
 from .timeline import STALE, MemberReading, Timeline
 

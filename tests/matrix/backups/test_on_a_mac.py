@@ -14,7 +14,7 @@ import subprocess
 
 import pytest
 
-from etcdctl_remote.backups.programs import ARCHITECTURES
+from etcdctl_remote.features.backups.programs import ARCHITECTURES
 from etcdctl_remote.lab.hosts import execute
 from tests import exit_codes, macos
 from tests.cluster import adopting, drive

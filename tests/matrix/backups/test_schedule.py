@@ -8,7 +8,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from etcdctl_remote.backups.manifest import Manifest
+from etcdctl_remote.features.backups.stored.manifest import Manifest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Shape, each
 from tests import exit_codes

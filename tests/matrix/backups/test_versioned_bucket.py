@@ -15,16 +15,16 @@ from functools import partial
 import boto3
 import pytest
 
-from etcdctl_remote.backups.listing import store_manifest
-from etcdctl_remote.backups.open import open_backup_store
-from etcdctl_remote.backups.provenance import Provenance
-from etcdctl_remote.backups.versioned_buckets import hidden_backups
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.features.backups.copies import find_latest, find_named
+from etcdctl_remote.features.backups.locations.open import open_backup_store
+from etcdctl_remote.features.backups.locations.versioned_buckets import hidden_backups
+from etcdctl_remote.features.backups.stored.listing import store_manifest
+from etcdctl_remote.features.backups.stored.provenance import Provenance
 from tests.contract.object_stores import KEYS, moto
 from tests.contract.s3_server import LOCKED
 from tests.unit import program
-from tests.unit.backups.manifests import NOW, manifest
+from tests.unit.features.backups.stored.manifests import NOW, manifest
 
 BACKUPS = [manifest(NOW - timedelta(hours=hours)) for hours in (2, 1, 0)]
 OLDEST, MIDDLE, NEWEST = (backup.name for backup in BACKUPS)

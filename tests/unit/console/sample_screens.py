@@ -6,18 +6,12 @@ from dataclasses import replace
 from datetime import timedelta
 from pathlib import Path
 
-from etcdctl_remote.backups.listing import Listing
-from etcdctl_remote.backups.manifest import Content
-from etcdctl_remote.backups.on_nodes import OnNode
-from etcdctl_remote.backups.retention import Decision
 from etcdctl_remote.console.run import plans
 from etcdctl_remote.console.run.copies import copies_table
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views import (
     alarms,
     audit,
-    backup_list,
-    backup_results,
     certificates,
     comparison,
     diagnosis,
@@ -25,7 +19,6 @@ from etcdctl_remote.console.views import (
     members,
     overview,
     reports,
-    schedule,
     usage,
     versions,
     watch,
@@ -41,7 +34,12 @@ from etcdctl_remote.features.attach import views as attached
 from etcdctl_remote.features.attach.attach import AttachResult
 from etcdctl_remote.features.backups.list import Listings, StoreListing
 from etcdctl_remote.features.backups.schedule import ScheduleReport
+from etcdctl_remote.features.backups.stored.listing import Listing
+from etcdctl_remote.features.backups.stored.manifest import Content
+from etcdctl_remote.features.backups.stored.on_nodes import OnNode
+from etcdctl_remote.features.backups.stored.retention import Decision
 from etcdctl_remote.features.backups.verify import Verification, VerifyResult
+from etcdctl_remote.features.backups.views import backup_list, backup_results, schedule
 from etcdctl_remote.features.compare.comparison import Comparison
 from etcdctl_remote.features.diagnose.diagnose import Findings
 from etcdctl_remote.features.diagnose.evidence import Evidence
@@ -71,8 +69,8 @@ from etcdctl_remote.plan.steps.node import RestartEtcd
 from etcdctl_remote.releases.newer_patches import PublishedPatches
 from etcdctl_remote.remote.runners import KUBEADM_MANIFEST, StaticPod
 from etcdctl_remote.values.codes import Coded
-from tests.unit.backups.manifests import NOW, manifest
 from tests.unit.features.adoption.installations import installation
+from tests.unit.features.backups.stored.manifests import NOW, manifest
 from tests.unit.observed.certificates.certificate_states import generation
 
 WIDTH = 80

@@ -34,17 +34,17 @@ NOTHING_TO_KEEP = {
     "attach/join.owner",
     "backups/drill",
     "files/upload",
-    "lib/drill",
+    "backups/lib/drill",
     "lib/lint",
     "lib/piped",
-    "lib/replay",
+    "backups/lib/replay",
     "lib/temporary_etcd",
     "lib/temporary_root",
     "preflight/fsync.owner",
     "restore/edit.owner",
-    "restore/revive.owner",
-    "salvage/replay",
-    "salvage/send_files.owner",
+    "backups/restore/revive.owner",
+    "backups/salvage/replay",
+    "backups/salvage/send_files.owner",
 }
 STAGING = {
     "lib/write": ['mkdir -- "$@"', "tar -xmpf - -C / --no-same-owner || {", 'chown -h -- "$owner" "$@"']

@@ -15,16 +15,16 @@ from pathlib import Path
 import pyrage
 import pytest
 
-from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.manifest import pki_of
-from etcdctl_remote.backups.provenance import sign_manifest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.features.backups.locations.folder import Folder
 from etcdctl_remote.features.backups.save import seal_pki
+from etcdctl_remote.features.backups.stored.manifest import pki_of
+from etcdctl_remote.features.backups.stored.provenance import sign_manifest
 from etcdctl_remote.pki.store import Store
 from tests import exit_codes
-from tests.unit.backups.manifests import NOW, manifest
 from tests.unit.features.backups.backup_files import put_backup, with_checksums
+from tests.unit.features.backups.stored.manifests import NOW, manifest
 from tests.unit.program import run
 
 # Nobody listens on this port. So `127.0.0.1` in an error shows that the task went on to the host.

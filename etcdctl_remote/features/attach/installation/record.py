@@ -15,7 +15,6 @@ from typing import Annotated, Literal, get_args
 
 from pydantic import AfterValidator, Field, TypeAdapter, ValidationError
 
-from ....backups.manifest_fields import Hex, Message, NodeName
 from ....desired.host.spec import DirSpec, FileSpec
 from ....desired.inventory.model import ClusterSpec, MemberPlace
 from ....desired.inventory.value_checks import NAME
@@ -28,6 +27,7 @@ from ....observed.host.owners_files import ROOT, read_files
 from ....plan.steps.node import WriteFiles
 from ....remote.host import Host
 from ....values import untrusted
+from ...backups.stored.manifest_fields import Hex, Message, NodeName
 
 Kind = Literal["unfinished", "last"]
 Stamp = Annotated[str, AfterValidator(check_stamp)]

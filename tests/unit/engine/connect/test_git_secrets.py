@@ -7,8 +7,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.engine.connect.git_secrets import guard
+from etcdctl_remote.features.backups.locations.folder import Folder
 from etcdctl_remote.features.certificates.issue import issue
 from etcdctl_remote.pki.clients.applications import IssueOptions
 from tests.unit.features.team.team import OperatorFolder

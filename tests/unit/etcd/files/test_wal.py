@@ -174,12 +174,12 @@ def send_log(data: Path, back: int) -> list[bytes]:
 
     Return the three parts of its output: `MTIME DATABASE_SIZE`, the file's name, and the file's content.
     """
-    words = sh(scripts.load("restore/send_log"), data, "", back)
+    words = sh(scripts.load("backups/restore/send_log"), data, "", back)
     return subprocess.run(words, capture_output=True, check=True, timeout=PATIENCE).stdout.split(b"\n", 2)
 
 
 # `runs` repeats a test for each shell, and checks that it has run the named scripts.
-@runs("restore/send_log", "restore/send_log.owner")
+@runs("backups/restore/send_log", "backups/restore/send_log.owner")
 def test_database_size_is_the_used_size_not_the_file_size(tmp_path: Path) -> None:
     """etcd preallocates the file. The file's size is reported only if the file is no valid database."""
     for folder in ("wal", "snap"):
@@ -188,7 +188,7 @@ def test_database_size_is_the_used_size_not_the_file_size(tmp_path: Path) -> Non
     # A valid database that uses four pages of its 16 MiB, a file that is no database, and an empty file.
     for content, size in ((database(size=16 << 20), 4 * PAGE), (b"torn" * 4096, 4 * 4096), (b"", 0)):
         (tmp_path / "member/snap/db").write_bytes(content)
-        words = sh(scripts.load("restore/send_log"), tmp_path, "", 0)
+        words = sh(scripts.load("backups/restore/send_log"), tmp_path, "", 0)
         process = subprocess.run(words, capture_output=True, check=True)
         assert process.stdout.split()[1] == b"%d" % size
         assert not process.stderr

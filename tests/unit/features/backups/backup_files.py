@@ -6,9 +6,9 @@ import hashlib
 from dataclasses import replace
 from pathlib import Path
 
-from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.listing import store_manifest
-from etcdctl_remote.backups.manifest import Manifest
+from etcdctl_remote.features.backups.locations.folder import Folder
+from etcdctl_remote.features.backups.stored.listing import store_manifest
+from etcdctl_remote.features.backups.stored.manifest import Manifest
 
 
 def snapshot_bytes(manifest: Manifest) -> bytes:

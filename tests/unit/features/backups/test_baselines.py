@@ -12,8 +12,6 @@ from datetime import timedelta
 
 import pytest
 
-from etcdctl_remote.backups.agreement import Agreement, Confirmation
-from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.features.backups.baselines import (
@@ -24,11 +22,13 @@ from etcdctl_remote.features.backups.baselines import (
     remember_fall,
     revision_fall,
 )
+from etcdctl_remote.features.backups.locations.folder import Folder
+from etcdctl_remote.features.backups.stored.agreement import Agreement, Confirmation
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.journal_entries import Baseline, journal_path
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.fake_hosts import ReplaySession, cluster_spec
-from tests.unit.backups.manifests import NOW, backup_with_keys, store, with_signing_key
+from tests.unit.features.backups.stored.manifests import NOW, backup_with_keys, store, with_signing_key
 from tests.unit.plan.clusters import Voter, cluster_state
 
 CLUSTER_ID = 1

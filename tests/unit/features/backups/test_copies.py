@@ -15,21 +15,21 @@ from pathlib import Path
 import pyrage
 import pytest
 
-from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.manifest import Manifest, pki_of
-from etcdctl_remote.backups.provenance import sign_manifest
-from etcdctl_remote.backups.store import Sent
 from etcdctl_remote.desired.inventory.model import BackupSpec, ClusterSpec
 from etcdctl_remote.errors import Damaged, Refused
 from etcdctl_remote.features.backups.copies import MAX_SHOWN
 from etcdctl_remote.features.backups.fetch import FetchedBackup, Fetcher
+from etcdctl_remote.features.backups.locations.folder import Folder
+from etcdctl_remote.features.backups.locations.store import Sent
+from etcdctl_remote.features.backups.stored.manifest import Manifest, pki_of
+from etcdctl_remote.features.backups.stored.provenance import sign_manifest
 from etcdctl_remote.pki.backup_key import Signer
 from etcdctl_remote.plan.events import BackedUp
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.journal_entries import journal_path
 from tests.simulation import fake_hosts
-from tests.unit.backups.manifests import NOW, manifest, with_signing_key
 from tests.unit.features.backups.backup_files import flip_bit, put_backup, snapshot_bytes, with_checksums
+from tests.unit.features.backups.stored.manifests import NOW, manifest, with_signing_key
 
 HOUR = timedelta(hours=1)
 # Steps of a slice: `stores[::BACKWARDS]` asks the stores in the reverse order.

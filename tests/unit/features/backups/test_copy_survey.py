@@ -16,15 +16,15 @@ from functools import partial
 
 import pytest
 
-from etcdctl_remote.backups import packed
-from etcdctl_remote.backups.manifest import Content
-from etcdctl_remote.backups.open import open_backup_stores
-from etcdctl_remote.backups.retention import GIVEN_UP
 from etcdctl_remote.engine.session.cache import work_folder
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.features.backups import without_quorum
 from etcdctl_remote.features.backups.damaged_members import SalvageRequest
 from etcdctl_remote.features.backups.list import read_listings
+from etcdctl_remote.features.backups.locations.open import open_backup_stores
+from etcdctl_remote.features.backups.stored import packed
+from etcdctl_remote.features.backups.stored.manifest import Content
+from etcdctl_remote.features.backups.stored.retention import GIVEN_UP
 from etcdctl_remote.features.recovery.better_copies import better_copies, compare_with
 from etcdctl_remote.features.recovery.restore import restore
 from etcdctl_remote.observed.data.copies import CopyKind, DataCopy, rank

@@ -14,10 +14,10 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.backups.drill import DrillResult
-from etcdctl_remote.backups.manifest import Content, Drill
 from etcdctl_remote.errors import CommandFailed, ConnectionLost, Problem
 from etcdctl_remote.features.backups.drill import DrillSite, drill_and_compare
+from etcdctl_remote.features.backups.stored.manifest import Content, Drill
+from etcdctl_remote.features.backups.trial_member import DrillResult
 from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.remote.host import Command, Result

@@ -14,19 +14,19 @@ from pathlib import Path
 import pyrage
 import pytest
 
-from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.listing import store_manifest
-from etcdctl_remote.backups.manifest import pki_of
-from etcdctl_remote.backups.seal import seal
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.errors import Damaged, Refused, UsageError
 from etcdctl_remote.features.backups.fetch import FetchedBackup, Fetcher, locate_backup
+from etcdctl_remote.features.backups.locations.folder import Folder
+from etcdctl_remote.features.backups.stored.listing import store_manifest
+from etcdctl_remote.features.backups.stored.manifest import pki_of
+from etcdctl_remote.features.backups.stored.seal import seal
 from etcdctl_remote.pki.copies import Certificates
 from etcdctl_remote.pki.keyring import encrypt
 from etcdctl_remote.values.secret import Secret
 from tests.simulation.fake_hosts import cluster_spec
-from tests.unit.backups.manifests import NOW, manifest
 from tests.unit.features.backups.backup_files import flip_bit, put_backup, snapshot_bytes
+from tests.unit.features.backups.stored.manifests import NOW, manifest
 
 HOUR = timedelta(hours=1)
 

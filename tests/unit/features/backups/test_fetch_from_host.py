@@ -10,19 +10,19 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.timer_folder import read_timer_folder
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.errors import Damaged, Failed, Refused, Unreachable, UsageError
 from etcdctl_remote.features.backups.fetch_from_host import local_snapshot, parse_host_copy
+from etcdctl_remote.features.backups.locations.folder import Folder
+from etcdctl_remote.features.backups.locations.timer_folder import read_timer_folder
 from etcdctl_remote.features.recovery.backup_checks import dangers
 from etcdctl_remote.features.recovery.restore import accept
 from tests.shells import runs
 from tests.simulation.consent import unattended_consent
 from tests.simulation.fake_hosts import cluster_spec, fake_session
 from tests.simulation.host_copies import fetch, session_with_files
-from tests.unit.backups.manifests import manifest
 from tests.unit.features.backups.backup_files import flip_bit, put_backup, snapshot_bytes
+from tests.unit.features.backups.stored.manifests import manifest
 
 
 @pytest.fixture

@@ -12,11 +12,7 @@ from datetime import timedelta
 
 import pytest
 
-from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.marks import BackupMark, store_mark
-from etcdctl_remote.backups.provenance import Provenance
 from etcdctl_remote.console.terminal.style import plain
-from etcdctl_remote.console.views.backup_list import BackupsView
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.engine.rollout.restore_state import RestoreNote
 from etcdctl_remote.engine.session.user_interface import UserInterface
@@ -24,12 +20,16 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.features.backups.copies import find_latest
 from etcdctl_remote.features.backups.latest_doubts import BackupUse
 from etcdctl_remote.features.backups.list import read_listings
+from etcdctl_remote.features.backups.locations.folder import Folder
 from etcdctl_remote.features.backups.marking import mark_undone
 from etcdctl_remote.features.backups.prune import prune
+from etcdctl_remote.features.backups.stored.marks import BackupMark, store_mark
+from etcdctl_remote.features.backups.stored.provenance import Provenance
+from etcdctl_remote.features.backups.views.backup_list import BackupsView
 from tests import exit_codes
 from tests.simulation.fake_hosts import fake_session
-from tests.unit.backups.manifests import NOW, backup_with_keys, store
 from tests.unit.features.backups.retention_specs import KEEP_ONE, retention_spec
+from tests.unit.features.backups.stored.manifests import NOW, backup_with_keys, store
 from tests.unit.program import run
 
 RESTORED = 2

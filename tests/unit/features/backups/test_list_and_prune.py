@@ -18,20 +18,20 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.manifest import Content, pki_of
-from etcdctl_remote.backups.provenance import sign_manifest
-from etcdctl_remote.backups.store import BackupStore
 from etcdctl_remote.console.terminal.style import plain
-from etcdctl_remote.console.views.backup_list import BackupsView, document
 from etcdctl_remote.desired.inventory.model import KeepSpec
 from etcdctl_remote.engine.session.consent import Declined
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.features.backups.list import Listings, read_listings, write_metrics
+from etcdctl_remote.features.backups.locations.folder import Folder
+from etcdctl_remote.features.backups.locations.store import BackupStore
 from etcdctl_remote.features.backups.prune import PruneResult, describe_unknown_files, prune
+from etcdctl_remote.features.backups.stored.manifest import Content, pki_of
+from etcdctl_remote.features.backups.stored.provenance import sign_manifest
+from etcdctl_remote.features.backups.views.backup_list import BackupsView, document
 from etcdctl_remote.plan.events import Event, StepDone, StepFailed
-from tests.unit.backups.manifests import NOW, manifest, store, with_signing_key
 from tests.unit.features.backups.retention_specs import KEEP_ONE, retention_spec
+from tests.unit.features.backups.stored.manifests import NOW, manifest, store, with_signing_key
 from tests.unit.memory_folders import in_memory
 
 HOUR = timedelta(hours=1)

@@ -16,7 +16,7 @@ import pytest
 from etcdctl_remote.features.backups import publish
 from etcdctl_remote.features.backups.publish import SnapshotFile
 from tests.simulation.fake_hosts import fake_session
-from tests.unit.backups.manifests import manifest
+from tests.unit.features.backups.stored.manifests import manifest
 
 IDENTITY = pyrage.x25519.Identity.generate()
 

@@ -18,19 +18,14 @@ from pathlib import Path
 import pyrage
 import pytest
 
-from etcdctl_remote.backups.drill import DrillResult
-from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.listing import read_listing
-from etcdctl_remote.backups.manifest import Content, Drill
-from etcdctl_remote.backups.provenance import read_provenance
-from etcdctl_remote.backups.store import BackupStore
-from etcdctl_remote.console.views.backup_results import saved_document, saved_text
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.engine.session.progress import StageReporter
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.features.backups import save as operation
+from etcdctl_remote.features.backups.locations.folder import Folder
+from etcdctl_remote.features.backups.locations.store import BackupStore
 from etcdctl_remote.features.backups.save import (
     BackupRequest,
     SavedBackup,
@@ -39,6 +34,11 @@ from etcdctl_remote.features.backups.save import (
     seal_pki,
 )
 from etcdctl_remote.features.backups.source import choose_member, save_from_member
+from etcdctl_remote.features.backups.stored.listing import read_listing
+from etcdctl_remote.features.backups.stored.manifest import Content, Drill
+from etcdctl_remote.features.backups.stored.provenance import read_provenance
+from etcdctl_remote.features.backups.trial_member import DrillResult
+from etcdctl_remote.features.backups.views.backup_results import saved_document, saved_text
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.pki.backup_key import Signer
 from etcdctl_remote.pki.store import Store as PkiStore

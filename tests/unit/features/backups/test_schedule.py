@@ -14,8 +14,6 @@ from typing import Literal
 import pyrage
 import pytest
 
-from etcdctl_remote.backups.manifest import Manifest, name_of
-from etcdctl_remote.backups.on_nodes import OnNode
 from etcdctl_remote.desired.host import schedule
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.desired.inventory.model import BackupSpec, CaKeySpec, PkiSpec
@@ -34,11 +32,13 @@ from etcdctl_remote.features.backups.schedule import (
     plan_removal,
     refuse_mixed,
 )
+from etcdctl_remote.features.backups.steps.schedule import TakeBackup
+from etcdctl_remote.features.backups.stored.manifest import Manifest, name_of
+from etcdctl_remote.features.backups.stored.on_nodes import OnNode
 from etcdctl_remote.features.deploy import destroy
 from etcdctl_remote.pki.keyring import Keyring
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
-from etcdctl_remote.plan.steps.schedule import TakeBackup
 from etcdctl_remote.plan.steps.timer import ForgetTimer
 from etcdctl_remote.values.secret import Secret
 from tests.simulation.builders import blank_world, deployed_world, desired_cluster

@@ -13,13 +13,13 @@ from pathlib import Path
 import pyrage
 import pytest
 
-from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.provenance import Provenance, read_provenance
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.features.backups.fetch import Fetcher
+from etcdctl_remote.features.backups.locations.folder import Folder
+from etcdctl_remote.features.backups.stored.provenance import Provenance, read_provenance
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.journal_entries import journal_path
-from tests.unit.backups import manifests
+from tests.unit.features.backups.stored import manifests
 from tests.unit.program import run
 
 DATA = Path(manifests.__file__).parent / "data"

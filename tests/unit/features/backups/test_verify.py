@@ -14,17 +14,17 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.backups.drill import DrillResult, NoRoom, Unrestorable
-from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.listing import read_listing, store_manifest
-from etcdctl_remote.backups.manifest import Content, Manifest
-from etcdctl_remote.backups.provenance import sign_manifest
-from etcdctl_remote.backups.store import Sent
 from etcdctl_remote.errors import Failed, Locked, Problem, Refused, UsageError
 from etcdctl_remote.features.backups.drill import DrillSite
+from etcdctl_remote.features.backups.locations.folder import Folder
+from etcdctl_remote.features.backups.locations.store import Sent
+from etcdctl_remote.features.backups.stored.listing import read_listing, store_manifest
+from etcdctl_remote.features.backups.stored.manifest import Content, Manifest
+from etcdctl_remote.features.backups.stored.provenance import sign_manifest
+from etcdctl_remote.features.backups.trial_member import DrillResult, NoRoom, Unrestorable
 from etcdctl_remote.features.backups.verify import VerifyResult, verify
 from tests.simulation.fake_hosts import fake_session
-from tests.unit.backups.manifests import NOW, manifest, store, with_signing_key
+from tests.unit.features.backups.stored.manifests import NOW, manifest, store, with_signing_key
 
 BODY = bytes(range(256)) * 4
 SNAPSHOT = BODY + hashlib.sha256(BODY).digest()

@@ -9,20 +9,20 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.manifest import Manifest
-from etcdctl_remote.backups.provenance import Provenance
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.features.backups.copies import find_latest
 from etcdctl_remote.features.backups.fetch import Fetcher
 from etcdctl_remote.features.backups.list import read_listings
+from etcdctl_remote.features.backups.locations.folder import Folder
 from etcdctl_remote.features.backups.prune import describe_unknown_files, prune
+from etcdctl_remote.features.backups.stored.manifest import Manifest
+from etcdctl_remote.features.backups.stored.provenance import Provenance
 from etcdctl_remote.features.backups.verify import verify
 from tests.simulation.fake_hosts import fake_session
-from tests.unit.backups.manifests import NOW, manifest, store
 from tests.unit.features.backups.backup_files import put_backup
 from tests.unit.features.backups.retention_specs import KEEP_ONE, retention_spec
+from tests.unit.features.backups.stored.manifests import NOW, manifest, store
 
 # For each field of a manifest, a value that is invalid. The time lacks its zone.
 DAMAGED = {

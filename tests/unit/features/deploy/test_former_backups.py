@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.desired.inventory.model import BackupSpec
+from etcdctl_remote.features.backups.locations.folder import Folder
 from etcdctl_remote.features.status.status import status
 from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result, fake_session
-from tests.unit.backups.manifests import manifest, store
+from tests.unit.features.backups.stored.manifests import manifest, store
 
 
 def test_status_of_blank_hosts_points_to_existing_backups_first(tmp_path: Path) -> None:

@@ -49,7 +49,7 @@ class RejoinHost(AttachedHost):
             return self.world.machines[self.name].paths.pop(Layout.PENDING_CHANGE)  # the note of the change
         if command.script == scripts.load("etcdctl/hash"):
             return HashingHost(self.name, {}).run(command)
-        if command.script in map(scripts.load, ("attach/find_etcdctl", "data/list_aside")):
+        if command.script in map(scripts.load, ("attach/find_etcdctl", "backups/list_aside")):
             return command_result("")
         return super().run(command)
 

@@ -7,14 +7,14 @@ with the keys `first` and `second`, once deployed by us and once attached. `note
 
 import pytest
 
-from etcdctl_remote.backups.drill import DrillResult
-from etcdctl_remote.backups.manifest import Content
 from etcdctl_remote.console.run.plans import losses
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.features.backups.damaged_members import SalvagedMember
+from etcdctl_remote.features.backups.salvage.method import Outcome
+from etcdctl_remote.features.backups.salvage.salvage import Salvaged
+from etcdctl_remote.features.backups.stored.manifest import Content
+from etcdctl_remote.features.backups.trial_member import DrillResult
 from etcdctl_remote.features.recovery import from_damaged
-from etcdctl_remote.salvage.method import Outcome
-from etcdctl_remote.salvage.salvage import Salvaged
 from tests.simulation.rebuilds import WORLDS, Operator, new_operator
 
 

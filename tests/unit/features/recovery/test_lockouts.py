@@ -16,7 +16,7 @@ from tests.simulation.endings import deployed_site, take_simulated_backups
 from tests.simulation.machine import Machine
 from tests.simulation.site import SiteWorld
 from tests.simulation.snapshots import SnapshotWorld
-from tests.unit.backups.manifests import manifest
+from tests.unit.features.backups.stored.manifests import manifest
 
 RESTORE = "restore --from old --confirm demo"
 

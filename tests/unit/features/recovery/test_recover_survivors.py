@@ -15,13 +15,13 @@ import pytest
 from etcdctl_remote.engine.rollout import apply
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Failed, Refused
+from etcdctl_remote.features.backups.steps.recover import CrashesEtcd, SnapshotFromData, Unreadable
 from etcdctl_remote.features.backups.surviving_logs import furthest, read_logs, require_log
 from etcdctl_remote.features.recovery import from_survivor, recover
 from etcdctl_remote.features.recovery.from_survivor import Choice, hint_next_best, loss_note
 from etcdctl_remote.features.recovery.hints import UNDO_HINT, hint_on_failure
 from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
-from etcdctl_remote.plan.steps.recover import CrashesEtcd, SnapshotFromData, Unreadable
 from etcdctl_remote.plan.steps.snapshot import Incomplete
 from etcdctl_remote.remote.host import Command
 from tests.simulation.builders import desired_cluster

@@ -26,7 +26,7 @@ from tests.simulation.builders import desired_cluster
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import new_deployment
 from tests.simulation.fake_hosts import CannedHost, command_result, fake_session
-from tests.unit.backups.manifests import manifest
+from tests.unit.features.backups.stored.manifests import manifest
 from tests.unit.features.recovery.restore_plans import (
     BACKUP,
     observe_for_restore,

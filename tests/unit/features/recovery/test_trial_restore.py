@@ -13,19 +13,19 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.backups.drill import DrillResult, NoRoom
-from etcdctl_remote.backups.manifest import Manifest
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Problem, Refused
-from etcdctl_remote.etcd_files.bbolt_writer import write_database
 from etcdctl_remote.features.backups.drill import DrillSite
 from etcdctl_remote.features.backups.fetch import FetchedBackup
+from etcdctl_remote.features.backups.salvage.bbolt_writer import write_database
+from etcdctl_remote.features.backups.stored.manifest import Manifest
+from etcdctl_remote.features.backups.trial_member import DrillResult, NoRoom
 from etcdctl_remote.features.recovery.trial_restore import trial_notes, trial_restore
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.plan.events import Event, StepFailed
 from tests.simulation.builders import blank_world, deployed_world, desired_cluster
 from tests.simulation.fake_hosts import fake_session
-from tests.unit.backups.manifests import manifest
+from tests.unit.features.backups.stored.manifests import manifest
 
 Trial = Callable[..., DrillResult | None]
 VERSION_BUCKET = {b"cluster": [(b"clusterVersion", b"3.6.0")]}  # the content of a minimal database

@@ -24,6 +24,7 @@ from etcdctl_remote.engine.rollout.restore_state import read_note
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.errors import Problem, Refused
 from etcdctl_remote.etcd.files.stored_cluster import StoredCluster
+from etcdctl_remote.features.backups.steps.recover import SnapshotFromData, Unreadable
 from etcdctl_remote.features.backups.surviving_logs import Survivor
 from etcdctl_remote.features.deploy.end_restore import with_restore_ended
 from etcdctl_remote.features.patroni import old_keys, patroni
@@ -31,7 +32,6 @@ from etcdctl_remote.features.patroni.old_keys import OldKeys
 from etcdctl_remote.features.recovery import undo
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.plan.step import Plan, Step
-from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable
 from etcdctl_remote.plan.steps.restore import PrepareData, SwapData
 from etcdctl_remote.plan.steps.snapshot import Incomplete
 from tests.simulation.cluster import Crash, run

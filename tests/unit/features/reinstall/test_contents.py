@@ -15,9 +15,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdctl_remote.etcd.api.protobuf import message
-from etcdctl_remote.etcd_files.bbolt_writer import write_database
+from etcdctl_remote.features.backups.salvage.bbolt_writer import write_database
+from etcdctl_remote.features.backups.salvage.files import MemberFiles
 from etcdctl_remote.features.reinstall.contents import read_contents
-from etcdctl_remote.salvage.files import MemberFiles
 from tests.simulation.member_files import (
     ADD,
     LOG_NAME,

@@ -9,11 +9,11 @@ from datetime import UTC, datetime, timedelta
 import pyrage
 import pytest
 
-from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.listing import read_listing
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Failed, Refused
+from etcdctl_remote.features.backups.locations.folder import Folder
 from etcdctl_remote.features.backups.save import BackupRequest
+from etcdctl_remote.features.backups.stored.listing import read_listing
 from etcdctl_remote.features.releases import first_backup
 from etcdctl_remote.features.releases.v2_keys_file import V2KeysFile
 from etcdctl_remote.observed.data.v2_store import V2Key

@@ -16,10 +16,10 @@ from etcdctl_remote.engine.session.task_policy import TaskPolicy
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Failed, Refused, Unreachable
 from etcdctl_remote.etcd.files.stored_cluster import StoredCluster
+from etcdctl_remote.features.backups.steps.recover import SnapshotFromData
 from etcdctl_remote.features.patroni import old_keys
 from etcdctl_remote.features.unfinished import at_end
 from etcdctl_remote.features.unfinished.changes import unfinished_changes
-from etcdctl_remote.plan.steps.recover import SnapshotFromData
 from etcdctl_remote.tasks.runner.checked_session import prepare_session
 from tests.simulation.fake_hosts import fake_session
 from tests.simulation.rebuilds import Operator, new_operator

@@ -35,7 +35,7 @@ from tests.simulation.endings import (
 )
 from tests.simulation.membership import CHANGES, MemberEntry, MembershipWorld
 from tests.simulation.site import SiteWorld
-from tests.unit.backups.manifests import manifest
+from tests.unit.features.backups.stored.manifests import manifest
 
 
 @dataclass

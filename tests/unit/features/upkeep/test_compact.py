@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.backups.manifest import Content, Manifest
-from etcdctl_remote.backups.provenance import sign_manifest
 from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.features.backups.stored.manifest import Content, Manifest
+from etcdctl_remote.features.backups.stored.provenance import sign_manifest
 from etcdctl_remote.features.upkeep import revision_times
 from etcdctl_remote.features.upkeep.compact import CompactRequest, compact
 from etcdctl_remote.features.upkeep.revision_times import Mark

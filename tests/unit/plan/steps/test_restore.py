@@ -19,8 +19,8 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.backups.drill import drill_on_node
 from etcdctl_remote.errors import CommandFailed, Failed, Refused
+from etcdctl_remote.features.backups.trial_member import drill_on_node
 from etcdctl_remote.plan.steps.restore import PrepareData
 from etcdctl_remote.remote import compression
 from tests.shells import runs

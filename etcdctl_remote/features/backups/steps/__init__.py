@@ -1,0 +1,1 @@
+"""The steps that `backups` adds to plans."""
