@@ -71,9 +71,9 @@ def certs_list(
 
     Example: `etcdctl-remote certs --fail-within 30d`
     """
-    from ..console.views.certificates import CertificatesView, document
     from ..features.certificates import metrics as textfile
     from ..features.certificates.list import certs as operation
+    from ..features.certificates.views.certificates import CertificatesView, document
 
     # What expires within `window` is marked; what expires within `limit` fails the task.
     window, limit, metrics_file = _parse_list_flags(within, fail_within, metrics)
@@ -140,8 +140,8 @@ def certs_issue(
 
     Example: `etcdctl-remote certs.issue --name billing --out billing-certs`
     """
-    from ..console.views import applications
     from ..features.certificates.issue import issue as operation
+    from ..features.certificates.views import applications
     from ..pki.clients.applications import IssueOptions
     from .runner.open_session import changing_store
 
@@ -178,8 +178,8 @@ def certs_export(
 
     Example: `etcdctl-remote certs.export --out client`
     """
-    from ..console.views import applications
     from ..features.certificates.export import export as operation
+    from ..features.certificates.views import applications
     from ..pki.clients.applications import IssueOptions
     from .runner.open_session import changing_store, fill_in_addresses
 

@@ -16,10 +16,10 @@ import pytest
 from cryptography import x509
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.features.certificates import acceptance
+from etcdctl_remote.features.certificates.acceptance import Acceptance, probe
 from etcdctl_remote.features.certificates.issue import issue
 from etcdctl_remote.features.certificates.revocation_check import PROTOCOLS
-from etcdctl_remote.observed.connectivity import acceptance
-from etcdctl_remote.observed.connectivity.acceptance import Acceptance, probe
 from etcdctl_remote.pki import crl
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.clients.applications import IssueOptions

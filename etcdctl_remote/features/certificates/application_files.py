@@ -6,11 +6,11 @@ from collections.abc import Iterator, Mapping
 
 from ...local.shared_files import ExistingFile
 from ...pki.clients.applications import KINDS, stem
-from ...pki.clients.bundle import CA, Bundle
 from ...pki.clients.delivery import record
 from ...pki.clients.issued import Issued
 from ...pki.store import Store
 from ...plan.step import Fact
+from .bundle import CA, Bundle
 
 OPERATOR = "operator"
 """The default name for `certs.export`: the person who runs it."""

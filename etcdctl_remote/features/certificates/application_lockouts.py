@@ -20,11 +20,11 @@ from pathlib import Path
 from ...errors import Refused
 from ...pki import rotation
 from ...pki.authority import Authority
-from ...pki.clients.bundle import CA
 from ...pki.clients.delivery import Holder, holders
 from ...pki.clients.issued import read_register
 from ...pki.generation import Generation, State
 from ...values.dangers import Circumstance, Danger, allow_flags
+from .bundle import CA
 
 RELOAD_HINTS = {
     "apiserver": "kube-apiserver reads ca.crt only at startup, so restart one instance at a time",

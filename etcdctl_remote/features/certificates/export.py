@@ -10,11 +10,11 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
 from ...pki.clients import issued
 from ...pki.clients.applications import KINDS, IssueOptions
-from ...pki.clients.bundle import prepare_bundle
 from ...pki.clients.issued import Issued
 from ...pki.keyring import Keyring
 from ...pki.store import Store
 from .application_files import OPERATOR, deliver
+from .bundle import prepare_bundle
 from .issue import Issuance, issue, load_existing
 
 

@@ -18,7 +18,6 @@ from ...engine.rollout import lost_certificates
 from ...engine.session.ownership import has_our_name
 from ...engine.session.session import Session
 from ...errors import Refused, UsageError
-from ...pki import importing
 from ...pki.authority import Authority
 from ...pki.crl import Port
 from ...pki.generation import Authorities, Generation, from_cas
@@ -28,6 +27,7 @@ from ...pki.reading import change_marker
 from ...pki.renewal import new_authorities
 from ...pki.resealing import PROTECTION, plain_copies, reseal, wrongly_protected
 from ...pki.store import Store
+from . import importing
 
 
 @dataclass(frozen=True)

@@ -21,9 +21,8 @@ from ...engine.rollout import lost_certificates
 from ...errors import Refused, UsageError
 from ...pki import rotation
 from ...pki.authority import Authority, Credential
-from ...pki.clients import incoming_csr, issued
+from ...pki.clients import issued
 from ...pki.clients.applications import Application, IssueOptions, parse_application
-from ...pki.clients.bundle import Bundle, prepare_bundle
 from ...pki.clients.issued import Issued
 from ...pki.csr import new_credential
 from ...pki.generation import Generation, State
@@ -32,7 +31,9 @@ from ...pki.keyring import Keyring
 from ...pki.outgoing_csr import Request, describe_subject
 from ...pki.renewal import refuse_other_nodes, refuse_other_signer
 from ...pki.store import Store
+from . import incoming_csr
 from .application_files import deliver
+from .bundle import Bundle, prepare_bundle
 
 
 @dataclass(frozen=True)

@@ -11,7 +11,6 @@ from ...errors import Problem, message_without_host
 from ...observed.certificates import attached
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.report_model import CertReport, Survey
-from ...observed.certificates.report_rows import judge
 from ...observed.connectivity.wire import read_certificates
 from ...pki.clients.issued import Issued, for_listing
 from ...pki.generation import Generation
@@ -19,6 +18,7 @@ from ...pki.resealing import protection_warnings
 from ...pki.rotation import unfinished_ca_notes
 from ..clients import certificate_rows
 from ..clients.departed import departed_notes
+from .report_rows import judge
 
 
 def certs(session: Session, within: timedelta | None = None) -> CertReport:

@@ -18,12 +18,12 @@ from ...errors import UsageError
 from ...local import disk, durable, gitignore
 from ...pki import backup_key
 from ...pki.archive import MAX_BYTES, Tree, tree, unpack, write
-from ...pki.clients.carry_over import carry_over
 from ...pki.keyring import Keyring
 from ...pki.renewal import refuse_other_nodes
 from ...pki.resealing import plain_copy_warnings
 from ...pki.store import ASIDE, Store, moved_aside
 from .backup import DISK_HINT
+from .carry_over import carry_over
 
 
 def restore(

@@ -9,12 +9,12 @@ from functools import partial
 from ...engine.rollout.stability import look_again
 from ...engine.session.session import Session
 from ...errors import Failed
-from ...observed.connectivity.acceptance import Acceptance, Protocol, probe
 from ...pki.authority import Authority, Credential, key_pem, new_key
 from ...pki.crl import Port, ToRevoke
 from ...pki.generation import Generation
 from ...pki.profiles import Kind, Profile
 from ...remote.host import Host
+from .acceptance import Acceptance, Protocol, probe
 
 PROTOCOLS: Mapping[Port, tuple[Protocol, ...]] = {"client": ("h2", "http/1.1"), "peer": ("http/1.1",)}
 _PROTOCOL_NAMES: Mapping[Protocol, str] = {"h2": "gRPC", "http/1.1": "HTTP"}

@@ -18,9 +18,9 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.desired.inventory import value_checks
 from etcdctl_remote.etcd.api.gateway import Gateway
+from etcdctl_remote.features.certificates.report_rows import judge
 from etcdctl_remote.observed.certificates import on_node
 from etcdctl_remote.observed.certificates.on_node import File
-from etcdctl_remote.observed.certificates.report_rows import judge
 from etcdctl_remote.observed.host.activity import read_activity
 from etcdctl_remote.observed.host.answer import parse
 from etcdctl_remote.observed.host.file_state import PathState

@@ -10,8 +10,8 @@ import pytest
 from invoke.context import Context
 from invoke.exceptions import Exit
 
+from etcdctl_remote.features.certificates.report_rows import judge
 from etcdctl_remote.observed.certificates.report_model import CertReport, Survey
-from etcdctl_remote.observed.certificates.report_rows import judge
 from etcdctl_remote.tasks import certificates
 from tests import exit_codes
 from tests.unit.observed.certificates.certificate_states import healthy_certificates, with_files

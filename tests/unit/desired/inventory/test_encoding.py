@@ -14,8 +14,8 @@ from etcdctl_remote.desired.inventory import reader as inventory
 from etcdctl_remote.desired.inventory.encoding import read_bounded
 from etcdctl_remote.desired.inventory.model import ExternalSpec
 from etcdctl_remote.errors import LoginFailed, Problem, UsageError
-from etcdctl_remote.features.certificates import revocation_import
-from etcdctl_remote.pki import external_roots, importing, keyring
+from etcdctl_remote.features.certificates import importing, revocation_import
+from etcdctl_remote.pki import external_roots, keyring
 from etcdctl_remote.remote import login
 from etcdctl_remote.tasks.runner import inventory_choice
 

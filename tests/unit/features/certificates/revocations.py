@@ -13,9 +13,9 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.engine.rollout import apply
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.features.certificates import revocation_check
+from etcdctl_remote.features.certificates.acceptance import Acceptance
 from etcdctl_remote.features.certificates.issue import issue
 from etcdctl_remote.features.certificates.revocation_targets import RevokeOptions, find_targets
-from etcdctl_remote.observed.connectivity.acceptance import Acceptance
 from etcdctl_remote.pki.authority import Authority, Credential
 from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.clients.issued import Issued

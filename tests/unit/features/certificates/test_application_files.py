@@ -14,11 +14,11 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.features.certificates.bundle import Bundle
 from etcdctl_remote.features.certificates.export import export
 from etcdctl_remote.features.certificates.issue import issue
 from etcdctl_remote.pki import rotation
 from etcdctl_remote.pki.clients.applications import IssueOptions
-from etcdctl_remote.pki.clients.bundle import Bundle
 from etcdctl_remote.pki.store import Store
 from tests.simulation.fake_hosts import cluster_spec
 

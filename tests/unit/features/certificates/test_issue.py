@@ -17,11 +17,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from etcdctl_remote.console.views import application_config, applications
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.features.certificates.export import export
 from etcdctl_remote.features.certificates.issue import issue
+from etcdctl_remote.features.certificates.views import application_config, applications
 from etcdctl_remote.pki import crl
 from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.clients.issued import read_register

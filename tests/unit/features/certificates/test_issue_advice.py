@@ -13,10 +13,10 @@ import pytest
 import yaml
 from cryptography import x509
 
-from etcdctl_remote.console.views import applications
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.features.certificates.export import export
 from etcdctl_remote.features.certificates.issue import issue
+from etcdctl_remote.features.certificates.views import applications
 from etcdctl_remote.pki import rotation
 from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.clients.issued import read_register

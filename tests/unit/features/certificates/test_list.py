@@ -15,13 +15,13 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.console.views.certificates import CertificatesView
 from etcdctl_remote.desired.inventory.model import CaKeySpec
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.errors import LoginFailed, Problem, TimedOut, Unreachable
 from etcdctl_remote.features.certificates.issue import issue
 from etcdctl_remote.features.certificates.list import certs
 from etcdctl_remote.features.certificates.metrics import exposition
+from etcdctl_remote.features.certificates.views.certificates import CertificatesView
 from etcdctl_remote.observed.certificates.report_model import CertReport, Validity
 from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.crl import Revoked, revoke

@@ -15,8 +15,8 @@ import pytest
 from etcdctl_remote.engine.session import prometheus
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.features.certificates import metrics
+from etcdctl_remote.features.certificates.report_rows import judge
 from etcdctl_remote.observed.certificates.report_model import CertReport, Flaw, Row, Survey, Validity
-from etcdctl_remote.observed.certificates.report_rows import judge
 from tests.unit.observed.certificates.certificate_states import BORN, healthy_certificates, with_files
 
 # A label is name="value". In the value, a backslash, a quote and a newline must be escaped.

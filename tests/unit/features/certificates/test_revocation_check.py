@@ -15,8 +15,8 @@ import pytest
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.features.certificates import revocation_check
+from etcdctl_remote.features.certificates.acceptance import Acceptance
 from etcdctl_remote.features.certificates.revocation_targets import RevokeOptions
-from etcdctl_remote.observed.connectivity.acceptance import Acceptance
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.inspect import read_leaf
 from tests import exit_codes

@@ -18,8 +18,8 @@ from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.features.certificates.export import export
 from etcdctl_remote.features.certificates.init import Imports, certs_init
 from etcdctl_remote.features.certificates.issue import issue
+from etcdctl_remote.features.certificates.report_rows import judge
 from etcdctl_remote.observed.certificates.report_model import Survey, Validity
-from etcdctl_remote.observed.certificates.report_rows import judge
 from etcdctl_remote.pki import chain
 from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.clients.delivery import holders

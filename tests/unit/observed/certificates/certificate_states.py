@@ -14,9 +14,9 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.features.certificates.report_rows import judge
 from etcdctl_remote.observed.certificates.on_node import File, NodeCertificates
 from etcdctl_remote.observed.certificates.report_model import Row, Survey
-from etcdctl_remote.observed.certificates.report_rows import judge
 from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.pki.authority import Authority, Credential, load_key
 from etcdctl_remote.pki.csr import new_credential

@@ -14,8 +14,8 @@ from datetime import timedelta
 
 import pytest
 
+from etcdctl_remote.features.certificates.report_rows import judge
 from etcdctl_remote.observed.certificates.report_model import MILD, SEVERITY, CertReport, Validity
-from etcdctl_remote.observed.certificates.report_rows import judge
 from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.clients.issued import Issued

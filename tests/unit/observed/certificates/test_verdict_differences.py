@@ -13,8 +13,8 @@ from dataclasses import replace
 
 import pytest
 
+from etcdctl_remote.features.certificates.report_rows import judge
 from etcdctl_remote.observed.certificates.report_model import Validity
-from etcdctl_remote.observed.certificates.report_rows import judge
 from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.profiles import Kind

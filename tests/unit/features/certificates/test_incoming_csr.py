@@ -15,9 +15,9 @@ from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import NameOID
 
 from etcdctl_remote.errors import UsageError
+from etcdctl_remote.features.certificates.incoming_csr import requested_key
 from etcdctl_remote.pki.authority import Authority
 from etcdctl_remote.pki.clients.applications import IssueOptions, parse_application
-from etcdctl_remote.pki.clients.incoming_csr import requested_key
 from etcdctl_remote.pki.inspect import read_leaf
 from tests.simulation.fake_hosts import cluster_spec
 from tests.unit.pki.stores import NOW

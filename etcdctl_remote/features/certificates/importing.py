@@ -16,15 +16,15 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
-from ..desired.inventory.encoding import as_ascii, read_bounded
-from ..errors import UsageError
-from ..values.secret import Secret
-from . import chain, formats
-from .authority import Authority, PrivateKey, key_pem, plain_name
+from ...desired.inventory.encoding import as_ascii, read_bounded
+from ...errors import UsageError
+from ...pki import chain, formats
+from ...pki.authority import Authority, PrivateKey, key_pem, plain_name
+from ...pki.inspect import is_ca, key_type
+from ...pki.keyring import Ask
+from ...pki.profiles import Profile
+from ...values.secret import Secret
 from .constraints import constraint_errors
-from .inspect import is_ca, key_type
-from .keyring import Ask
-from .profiles import Profile
 
 ACCEPTED = "use RSA with at least 2048 bits, ECDSA P-256 or P-384"
 

@@ -14,7 +14,7 @@ from datetime import timedelta
 from syrupy.assertion import SnapshotAssertion
 
 from etcdctl_remote.console.terminal.style import ansi, plain
-from etcdctl_remote.console.views.certificates import CertificatesView, document
+from etcdctl_remote.features.certificates.views.certificates import CertificatesView, document
 from etcdctl_remote.observed.certificates.report_model import CertReport, Flaw, Row, Survey, Validity
 from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.pki.inspect import Leaf, read_leaf
@@ -159,7 +159,7 @@ def test_json_lists_every_certificate_with_the_verdict(snapshot: SnapshotAsserti
 
 
 def test_no_key_is_shown() -> None:
-    from etcdctl_remote.observed.certificates.report_rows import judge
+    from etcdctl_remote.features.certificates.report_rows import judge
 
     # n1's ports serve nothing. Not even the hash of a key file may be shown.
     survey: Survey = with_node(healthy_certificates(), "n1", wire=Wire(Served(error="x"), Served(error="y")))

@@ -7,9 +7,9 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from cryptography import x509
 
-from . import chain
-from .authority import alternative_names
-from .profiles import Profile
+from ...pki import chain
+from ...pki.authority import alternative_names
+from ...pki.profiles import Profile
 
 
 def constraint_errors(ca: x509.Certificate, profiles: Iterable[Profile]) -> Iterator[str]:

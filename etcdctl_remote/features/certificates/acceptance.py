@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from typing import Literal
 
 from ...etcd.api.responses import DIAL_SECONDS
+from ...observed.certificates.tls import HTTP2, unverified_context
+from ...observed.connectivity.attempt import VERSION_PATH, Destination, PortRequest, Reach, try_port
 from ...pki.authority import Credential
 from ...remote.host import Host
-from ..certificates.tls import HTTP2, unverified_context
-from .attempt import VERSION_PATH, Destination, PortRequest, Reach, try_port
 
 Protocol = Literal["h2", "http/1.1"]
 """gRPC uses HTTP/2, everything else HTTP/1.1; etcd separates them after the handshake."""

@@ -9,13 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from ...pki import chain
-from ...pki.inspect import Leaf
-from ...pki.profiles import Kind
-from .leaf_checks import DEPLOY, port
-from .on_node import NodeCertificates
-from .pem_files import parse_bundle
-from .report_model import (
+from ...observed.certificates.leaf_checks import DEPLOY, port
+from ...observed.certificates.on_node import NodeCertificates
+from ...observed.certificates.pem_files import parse_bundle
+from ...observed.certificates.report_model import (
     CLIENT_INTERMEDIATE,
     DISK,
     LAPTOP,
@@ -26,6 +23,9 @@ from .report_model import (
     Survey,
     Validity,
 )
+from ...pki import chain
+from ...pki.inspect import Leaf
+from ...pki.profiles import Kind
 
 _RENEW = "rotate-certs --force"  # for an external CA, once its owner has a new intermediate
 

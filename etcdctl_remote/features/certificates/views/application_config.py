@@ -6,14 +6,14 @@ import os
 import shlex
 from pathlib import Path
 
-from ...desired import client_config
-from ...desired.client_config import TlsFiles
-from ...desired.inventory.model import ClusterSpec, NodeSpec, url
-from ...desired.layout import certificate_flags
-from ...features.certificates.issue import Issuance
-from ...pki.clients.applications import stem
-from ...pki.clients.bundle import CA
-from ...pki.clients.issued import Issued
+from ....desired import client_config
+from ....desired.client_config import TlsFiles
+from ....desired.inventory.model import ClusterSpec, NodeSpec, url
+from ....desired.layout import certificate_flags
+from ....pki.clients.applications import stem
+from ....pki.clients.issued import Issued
+from ..bundle import CA
+from ..issue import Issuance
 
 OUR_VARIABLE_PREFIX = "ETCDCTL_REMOTE_"
 KUBEADM_PKI_DIRECTORY = "/etc/kubernetes/pki"

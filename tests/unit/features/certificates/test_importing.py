@@ -16,16 +16,15 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, PkiSpec
 from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.features.certificates.importing import Use, read_candidate
 from etcdctl_remote.features.certificates.init import Imports, InitResult, certs_init
 from etcdctl_remote.pki.generation import Generation
-from etcdctl_remote.pki.importing import Use, read_candidate
 from etcdctl_remote.pki.keyring import Passphrase
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.values.secret import Secret
-
-from . import handshakes, openssl
-from .stores import contents
+from tests.unit.pki import handshakes, openssl
+from tests.unit.pki.stores import contents
 
 
 @pytest.fixture

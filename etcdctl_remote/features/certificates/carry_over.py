@@ -9,10 +9,10 @@ from datetime import datetime
 from pathlib import Path
 
 from ...errors import UsageError
-from ..generation import Generation
-from ..store import Store, moved_aside
-from . import delivery, issued
-from .issued import Issued
+from ...pki.clients import delivery, issued
+from ...pki.clients.issued import Issued
+from ...pki.generation import Generation
+from ...pki.store import Store, moved_aside
 
 
 def carry_over(old: Path, new: Store, now: datetime) -> list[str]:

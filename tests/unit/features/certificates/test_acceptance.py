@@ -15,9 +15,9 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.etcd.api.stream import Stream
+from etcdctl_remote.features.certificates import acceptance
+from etcdctl_remote.features.certificates.acceptance import Acceptance, Protocol, probe
 from etcdctl_remote.observed.certificates.tls import contexts
-from etcdctl_remote.observed.connectivity import acceptance
-from etcdctl_remote.observed.connectivity.acceptance import Acceptance, Protocol, probe
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.remote.tunnels import SshTunnel
 from tests.unit.engine.preflight.host_facts import certificates

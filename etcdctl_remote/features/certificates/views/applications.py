@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from ...desired.inventory.model import ClusterSpec
-from ...features.certificates.application_files import OPERATOR
-from ...features.certificates.issue import Issuance
-from ...pki.outgoing_csr import describe_subject
+from ....desired.inventory.model import ClusterSpec
+from ....pki.outgoing_csr import describe_subject
+from ..application_files import OPERATOR
+from ..issue import Issuance
 from .application_config import etcdctl, kubeadm, sections
 
 

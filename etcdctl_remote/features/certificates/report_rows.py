@@ -10,16 +10,26 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from datetime import timedelta
 
+from ...observed.certificates import leaf_checks
+from ...observed.certificates.leaf_checks import BUNDLES, DEPLOY, ROTATE, ROTATE_CA, stored_cas
+from ...observed.certificates.on_node import File, NodeCertificates
+from ...observed.certificates.pem_files import parse_bundle
+from ...observed.certificates.report_model import (
+    APPLICATION,
+    DISK,
+    LAPTOP,
+    WIRE,
+    Flaw,
+    Row,
+    Survey,
+    Validity,
+    worst_first,
+)
+from ...observed.member.member_state import Served
 from ...pki.clients.issued import Issued
 from ...pki.inspect import Leaf, is_ca
 from ...pki.profiles import Kind
-from ..member.member_state import Served
-from . import leaf_checks
 from .intermediates import intermediates
-from .leaf_checks import BUNDLES, DEPLOY, ROTATE, ROTATE_CA, stored_cas
-from .on_node import File, NodeCertificates
-from .pem_files import parse_bundle
-from .report_model import APPLICATION, DISK, LAPTOP, WIRE, Flaw, Row, Survey, Validity, worst_first
 
 _OPEN_TO_OTHERS = 0o007
 _ASK_OWNER = "ask the owner of the CA for a new intermediate, then run `rotate-certs --force`"

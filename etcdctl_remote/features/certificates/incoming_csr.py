@@ -12,9 +12,9 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
 from ...desired.inventory.encoding import as_ascii
 from ...errors import UsageError
-from ..authority import PublicKey
-from ..inspect import key_type
-from ..profiles import Usage
+from ...pki.authority import PublicKey
+from ...pki.inspect import key_type
+from ...pki.profiles import Usage
 
 LIMIT = 1 << 16
 """The size limit of a request, in bytes. Even one with the largest RSA key has only a few thousand."""

@@ -10,8 +10,10 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from datetime import timedelta
 
-from ...desired.inventory.durations import duration
-from ...observed.certificates.report_model import (
+from ....console.terminal.style import Paint
+from ....console.terminal.tables import Cell, Table
+from ....desired.inventory.durations import duration
+from ....observed.certificates.report_model import (
     APPLICATION,
     CLIENT_CA,
     CLIENT_INTERMEDIATE,
@@ -25,8 +27,6 @@ from ...observed.certificates.report_model import (
     Validity,
     worst_first,
 )
-from ..terminal.style import Paint
-from ..terminal.tables import Cell, Table
 
 FINGERPRINT_DIGITS = 8  # in the table; the document has all of them
 _NO_NODE = "-"  # the `Row.node` of a CA in the certificate store

@@ -18,9 +18,9 @@ from ...errors import Refused, UsageError
 from ...local import gitignore, shared_files
 from ...local.disk import explain_write_errors
 from ...local.shared_files import ExistingFile
-from .. import chain
-from .applications import Application, stem
-from .issued import Issued, issued_under, read_register
+from ...pki import chain
+from ...pki.clients.applications import Application, stem
+from ...pki.clients.issued import Issued, issued_under, read_register
 
 CA = "ca.crt"
 

@@ -13,8 +13,9 @@ from datetime import timedelta
 import pytest
 
 from etcdctl_remote.console.terminal.style import plain
-from etcdctl_remote.console.views.certificates import CertificatesView, document
 from etcdctl_remote.features.certificates import metrics
+from etcdctl_remote.features.certificates.report_rows import judge
+from etcdctl_remote.features.certificates.views.certificates import CertificatesView, document
 from etcdctl_remote.observed.certificates.report_model import (
     CLIENT_INTERMEDIATE,
     PEER_INTERMEDIATE,
@@ -23,7 +24,6 @@ from etcdctl_remote.observed.certificates.report_model import (
     Survey,
     Validity,
 )
-from etcdctl_remote.observed.certificates.report_rows import judge
 from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.pki import chain
 from etcdctl_remote.pki.authority import Authority
