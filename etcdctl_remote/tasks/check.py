@@ -38,8 +38,8 @@ def _check_hosts(inventory: str, output: str) -> bool:
     from ..console.run.progress import progress
     from ..desired.inventory.abilities import is_managed
     from ..features.applications.check import check_clients
-    from ..features.deploy.check import check as check_managed
-    from ..features.status.attached_check import check_attached
+    from ..features.check.attached import check_attached
+    from ..features.check.managed import check as check_managed
     from ..observed.host.findings import Grade, document
     from .runner.open_session import open_session
 
@@ -53,8 +53,8 @@ def _check_hosts(inventory: str, output: str) -> bool:
             fails = any(finding.result is Grade.FAIL for finding in findings)
             if fails and session.journal:
                 session.journal.exit = 1
-    from ..console.views.client_access import NeedsText, needs_document
     from ..console.views.reports import findings_grid, findings_table
+    from ..features.check.views import NeedsText, needs_document
 
     table = findings_grid(findings) if out.width else findings_table(findings)  # only a terminal has a width
     if client_needs:
@@ -66,9 +66,9 @@ def _check_hosts(inventory: str, output: str) -> bool:
 
 
 def _check_from(host: str, inventory: str, output: str) -> bool:
-    from ..console.views.client_access import HostText, host_document
     from ..desired.inventory.ssh_target import SshTarget
     from ..features.applications.check import check_from
+    from ..features.check.views import HostText, host_document
 
     try:
         target = SshTarget.parse(host)

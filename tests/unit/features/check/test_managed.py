@@ -8,7 +8,7 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Unreachable
-from etcdctl_remote.features.deploy.check import check
+from etcdctl_remote.features.check.managed import check
 from etcdctl_remote.observed.host.findings import Grade
 from etcdctl_remote.remote.fleet import Fleet
 

@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from ...features.applications.check_host import HostReport
-from ...features.applications.members import MemberDemands
-from ...features.applications.needs import ClientNeeds
+from ...console.terminal.clean import one_line
+from ...console.terminal.commands import Commands
+from ...console.terminal.style import Paint
+from ...console.views.findings import Blocks, blocks_of, findings_document, labelled_lines
 from ...observed.connectivity.client_port import Api
 from ...observed.connectivity.tls_rules import name_cas, quote_subject
 from ...observed.diagnosis.finding import Layer
 from ...observed.host.findings import Finding, Grade, document
 from ...values.quantities import join_words
-from ..terminal.clean import one_line
-from ..terminal.commands import Commands
-from ..terminal.style import Paint
-from .findings import Blocks, blocks_of, findings_document, labelled_lines
+from ..applications.check_host import HostReport
+from ..applications.members import MemberDemands
+from ..applications.needs import ClientNeeds
 
 
 @dataclass(frozen=True)
