@@ -16,8 +16,8 @@ from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.features.auth.steps import ChangeAuth
 from etcdctl_remote.features.backups.steps.schedule import TakeBackup
+from etcdctl_remote.features.clients.steps import Reload, WriteClientFiles
 from etcdctl_remote.observed.host.file_state import PathState
-from etcdctl_remote.plan.steps.clients import Reload, WriteClientFiles
 from etcdctl_remote.plan.steps.sharing import ShareStore
 from etcdctl_remote.remote.host import Command
 from tests.simulation.accounts import accounts_in

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ...desired.client_files import CA, CERTIFICATE, KEY
 from ...desired.host.spec import FileSpec
 from ...desired.inventory.model import ClientSpec
 from ...engine.session.session import Session
 from ...observed.certificates import leaf_checks
 from ...observed.certificates.pem_files import parse_bundle
 from ...observed.certificates.report_model import APPLICATION, DISK, Flaw, Row, Survey, Validity, worst_first
-from ...observed.clients.delivered import Delivered
 from ...pki.clients.issued import Issued
 from ...pki.inspect import Leaf
+from .delivered import Delivered
+from .files import CA, CERTIFICATE, KEY
 from .state import observe_directories, places_of
 
 RENEW = "`rotate-certs`"

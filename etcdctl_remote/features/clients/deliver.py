@@ -21,7 +21,6 @@ from ...engine.session.task_policy import ClientUpdate
 from ...errors import Failed, Problem
 from ...observed.state import ClusterState
 from ...plan.step import Fact, Plan
-from ...plan.steps.clients import Reload, WriteClientFiles, WriteFolder
 from ...remote.host import Host
 from ...remote.this_computer import ThisComputer
 from ..auth import lockouts
@@ -32,6 +31,7 @@ from ..patroni import patroni
 from . import notes, planner, state, trial
 from .desired import DesiredClients, issue_and_save, read_desired_clients, with_logins
 from .state import ClientState, Place
+from .steps import Reload, WriteClientFiles, WriteFolder
 
 GRANT = "Give the clients access in etcd"
 RESTRICT = "Limit access to etcd"

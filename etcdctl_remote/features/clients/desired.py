@@ -8,7 +8,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
-from ...desired.client_files import ClientFiles, ClientSecrets, client_files
 from ...desired.inventory.model import ClientSpec, ClusterSpec
 from ...engine.session.session import Session
 from ...engine.session.task_policy import ClientUpdate
@@ -22,6 +21,7 @@ from ...values import untrusted
 from ...values.secret import Login, Secret
 from ..auth import node_users
 from ..auth.changes import ROOT, Account
+from .files import ClientFiles, ClientSecrets, client_files
 
 RETIRED = "@retired"
 """In the file of passwords, marks the last login of a client that now uses its certificate. No client's name has an `@`."""

@@ -18,7 +18,6 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from urllib.parse import urlsplit
 
-from ...desired.client_files import ENDPOINTS
 from ...engine.change import Part
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.progress import single_stage
@@ -26,7 +25,6 @@ from ...engine.session.session import ConfirmedSession, Session
 from ...engine.session.task_policy import ClientUpdate
 from ...errors import Failed, Refused, mark_unchanged
 from ...observed.clients.connections import read_client_addresses
-from ...observed.clients.delivered import Delivered
 from ...observed.state import ClusterState, Data
 from ...plan.events import Waiting
 from ...plan.permit import intents_of
@@ -38,6 +36,8 @@ from ...values.dangers import Circumstance, Danger
 from ..patroni import patroni
 from . import state
 from .deliver import STEPS, deliver
+from .delivered import Delivered
+from .files import ENDPOINTS
 from .state import Place
 
 SAME_START_SECONDS = 2.0

@@ -8,12 +8,10 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterator, Sequence
 
-from ...desired.client_files import CURRENT, ENDPOINTS, PASSWORD
 from ...desired.inventory.model import ClientSpec
 from ...engine.session.session import Session
 from ...observed.clients.accounts import MARK, READ, Accounts
 from ...observed.clients.connections import is_this_computer, read_client_addresses
-from ...observed.clients.delivered import Delivered
 from ...observed.member import auth
 from ...observed.member.auth import client_of
 from ...observed.member.ports import ports_of
@@ -22,7 +20,9 @@ from ...remote.host import Host
 from ...values import untrusted
 from ...values.dangers import Circumstance, Danger
 from ..auth.changes import ROOT
+from .delivered import Delivered
 from .desired import DesiredClients
+from .files import CURRENT, ENDPOINTS, PASSWORD
 from .planner import Deliveries
 from .state import ClientState, Place, places_of
 

@@ -6,20 +6,20 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from ...desired.client_files import CA, CERTIFICATE, CURRENT, ENDPOINTS, LOADED, PASSWORD, ClientFiles
 from ...desired.host.spec import DirSpec, LinkSpec
 from ...desired.inventory.model import ClientSpec
 from ...observed.clients.accounts import MARK
-from ...observed.clients.delivered import Delivered
 from ...observed.member import auth
 from ...pki import shared_secrets
 from ...pki.clients.client_certificates import signers
 from ...pki.generation import State
 from ...plan.step import Stage, Step
-from ...plan.steps.clients import Reload, WriteClientFiles, WriteFolder
 from ..auth.changes import DISABLE, ENABLE, Change, plan_deletions, plan_grants, plan_password_end
+from .delivered import Delivered
 from .desired import DesiredClients, is_superseded, needs_password
+from .files import CA, CERTIFICATE, CURRENT, ENDPOINTS, LOADED, PASSWORD, ClientFiles
 from .state import ClientState, Place, places_of
+from .steps import Reload, WriteClientFiles, WriteFolder
 
 _TITLES = {CERTIFICATE: "certificate", CA: "CAs", ENDPOINTS: "endpoints", PASSWORD: "password"}
 

@@ -6,21 +6,21 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from ...desired.client_files import SOURCE, source
 from ...desired.inventory.model import ClientSpec, ClusterSpec
 from ...engine import tokens
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.progress import LAPTOP
 from ...engine.session.session import Session
 from ...errors import Problem, Refused, Unreachable, message_without_host
-from ...observed.clients import delivered
 from ...observed.clients.accounts import Accounts
-from ...observed.clients.delivered import Delivered
 from ...observed.state import ClusterState
 from ...values.codes import Coded, code_of
 from ...values.secret import Login
 from ..auth import admin
 from ..auth.admin import Admin, NoRootAccess
+from . import delivered
+from .delivered import Delivered
+from .files import SOURCE, source
 
 
 class Place(NamedTuple):

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.desired.client_files import ClientSecrets, client_files
 from etcdctl_remote.errors import Problem
+from etcdctl_remote.features.clients.files import ClientSecrets, client_files
 from etcdctl_remote.values.secret import Login, Secret
 from tests.unit.desired.inventories import parse_inventory
 

@@ -12,13 +12,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from ... import scripts
-from ...desired.client_files import CA, CERTIFICATE, CURRENT, ENDPOINTS, LOADED, SOURCE
 from ...desired.host.spec import FileSpec
 from ...desired.inventory.model import ClientSpec
 from ...errors import Failed, Refused
+from ...observed.host.file_state import PathState
 from ...remote.host import Command, Host
 from ...values import untrusted
-from ..host.file_state import PathState
+from .files import CA, CERTIFICATE, CURRENT, ENDPOINTS, LOADED, SOURCE
 
 _TEXTS = (SOURCE, ENDPOINTS, CA, CERTIFICATE)
 

@@ -10,20 +10,20 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from ... import scripts
-from ...desired.client_files import CURRENT, LOADED, ClientFiles
 from ...desired.inventory.client_checks import STATIC_POD
 from ...desired.inventory.model import ClientSpec
 from ...errors import CommandFailed
 from ...local import disk, gitignore
+from ...plan.step import Progress
+from ...plan.steps.node import WriteFiles
 from ...remote.files import write
 from ...remote.host import Command, Host
-from ..step import Progress
-from .node import WriteFiles
+from .files import CURRENT, LOADED, ClientFiles
 
 READY_SECONDS = 120
 RELOAD_SECONDS = 300
 NOT_READY = 69
-"""Exit code of `scripts/clients/reload.sh` if `ready` does not succeed in time."""
+"""Exit code of `clients/scripts/reload.sh` if `ready` does not succeed in time."""
 MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 
 

@@ -21,14 +21,13 @@ import pytest
 import yaml
 
 from etcdctl_remote.desired.host.spec import DirSpec, FileSpec, LinkSpec
-from etcdctl_remote.observed.clients import delivered
+from etcdctl_remote.features.clients import delivered
+from etcdctl_remote.features.clients.steps import NOT_READY
 from etcdctl_remote.observed.clients.connections import own_ends, read_connections
-from etcdctl_remote.plan.steps.clients import NOT_READY
 from etcdctl_remote.remote import files
 from etcdctl_remote.scripts import sections
 from tests.shells import runs
-
-from .programs import SILENT_SUCCESS
+from tests.unit.scripts.programs import SILENT_SUCCESS
 
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="it needs a directory that only root can change")
 

@@ -6,13 +6,13 @@ import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from ..values.secret import Login, Secret
-from . import client_config
-from .client_config import TlsFiles
-from .host.build_host_spec import generation
-from .host.spec import FileSpec
-from .inventory.model import ClientSpec, ClusterSpec
-from .monitoring import files as monitoring
+from ...desired import client_config
+from ...desired.client_config import TlsFiles
+from ...desired.host.build_host_spec import generation
+from ...desired.host.spec import FileSpec
+from ...desired.inventory.model import ClientSpec, ClusterSpec
+from ...desired.monitoring import files as monitoring
+from ...values.secret import Login, Secret
 
 CURRENT = "current"
 LOADED = "loaded"
