@@ -25,9 +25,9 @@ def compare(context: Context, inventory: str = "", output: str = "text") -> None
 
     Example: `etcdctl-remote compare`
     """
-    from ..console.views.comparison import document, table
     from ..engine.rollout.stability import observe_stable
     from ..features.compare.compare import compare as operation
+    from ..features.compare.views import document, table
     from .runner.open_session import open_session
 
     out = screen(output)

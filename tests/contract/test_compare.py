@@ -17,13 +17,13 @@ from typing import NamedTuple
 
 import pytest
 
-from etcdctl_remote.backups.differences import Difference
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.etcd.files.wal import Tail
 from etcdctl_remote.features.backups.surviving_logs import Survivor, keep_agreeing_logs
 from etcdctl_remote.features.compare import stall
 from etcdctl_remote.features.compare.compare import compare, compare_for_backup
+from etcdctl_remote.features.compare.differences import Difference
 from etcdctl_remote.features.compare.refusals import refuse_different
 from etcdctl_remote.features.recovery.other_sides import find_sides
 from etcdctl_remote.lab.releases import FOR_TESTS

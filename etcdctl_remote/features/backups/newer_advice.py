@@ -13,7 +13,6 @@ from enum import Enum, auto
 from functools import cached_property
 from pathlib import Path
 
-from ...backups.differences import History, differences
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
 from ...errors import Problem, Refused, mark_unchanged
@@ -25,6 +24,7 @@ from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState, quorum
 from ...plan.steps.snapshot import fetch_file
 from ...values.codes import Coded
+from ..compare.differences import History, differences
 from .copy_survey import CopySurvey
 from .newer_records import NewerMembers, undecided_nodes
 from .surviving_logs import read_logs

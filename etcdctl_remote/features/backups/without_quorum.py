@@ -12,7 +12,6 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from ...backups.differences import History
 from ...engine.rollout.checks.release import version_of
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
@@ -25,6 +24,7 @@ from ...plan.step import ignore_progress
 from ...plan.steps import snapshot
 from ..compare.compare import compare_files
 from ..compare.comparison import Comparison
+from ..compare.differences import History
 from .best_member import choose_member, evidence_for
 from .copy_survey import CopySurvey
 from .damaged_members import SalvageRequest, salvage_member

@@ -6,9 +6,9 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from ...backups.differences import Difference
 from ...observed.diagnosis.remedies import OURS, Remedy, Wording
 from ...observed.state import quorum
+from .differences import Difference
 
 Group = tuple[str, ...]  # nodes whose members hold the same data
 

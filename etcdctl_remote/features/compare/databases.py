@@ -12,7 +12,6 @@ from dataclasses import dataclass, field, replace
 from itertools import islice
 from pathlib import Path
 
-from ...backups.differences import Difference, History, differences
 from ...engine.session.session import Session
 from ...errors import Failed, Unreachable, message_without_host
 from ...etcd.files.bbolt import Malformed
@@ -20,6 +19,7 @@ from ...local.spool import refuse_full
 from ...observed.state import ClusterState, quorum
 from ...plan.steps import snapshot
 from .comparison import Comparison
+from .differences import Difference, History, differences
 
 MAX_DIFFERENCES = 10  # listed for each group that differs from the largest
 

@@ -76,7 +76,7 @@ def _bytes_in_use(status: Endpoint) -> int:
 
 def _read_resources(host: Host, pid: int) -> Resources:
     about = "read the limits of memory and CPU"
-    text = host.run(Command(scripts.load("observe/resources"), (str(pid),), about, writes=False)).text
+    text = host.run(Command(scripts.load("compare/resources"), (str(pid),), about, writes=False)).text
     try:
         memory, cpu_percent = map(untrusted.digits, text.split())
     except ValueError as error:
@@ -88,4 +88,6 @@ def _cache_database(host: Host, data: str, file_size: int) -> None:
     seconds = 30 + round(file_size / SLOWEST_DISK)
     about = f"read the database file within {seconds} s"
     values = (data, str(seconds))
-    host.run(Command(scripts.load("data/cache_database"), values, about, writes=False, timeout=seconds + 30))
+    host.run(
+        Command(scripts.load("compare/cache_database"), values, about, writes=False, timeout=seconds + 30)
+    )

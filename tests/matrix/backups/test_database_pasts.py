@@ -11,9 +11,9 @@ from itertools import count
 
 import pytest
 
-from etcdctl_remote.backups.differences import History, differences
 from etcdctl_remote.etcd.files.stored_cluster import stored_cluster
 from etcdctl_remote.features.backups.stored.raw_database import append_checksum
+from etcdctl_remote.features.compare.differences import History, differences
 from etcdctl_remote.features.patroni import old_keys
 from etcdctl_remote.features.recovery.key_source import keys_in_backup
 from etcdctl_remote.features.status.usage import usage

@@ -12,7 +12,6 @@ from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views import (
     alarms,
     audit,
-    comparison,
     diagnosis,
     may,
     members,
@@ -40,6 +39,7 @@ from etcdctl_remote.features.backups.stored.retention import Decision
 from etcdctl_remote.features.backups.verify import Verification, VerifyResult
 from etcdctl_remote.features.backups.views import backup_list, backup_results, schedule
 from etcdctl_remote.features.certificates.views import certificates
+from etcdctl_remote.features.compare import views as comparison
 from etcdctl_remote.features.compare.comparison import Comparison
 from etcdctl_remote.features.diagnose.diagnose import Findings
 from etcdctl_remote.features.diagnose.evidence import Evidence

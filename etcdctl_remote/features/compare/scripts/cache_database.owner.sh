@@ -1,5 +1,5 @@
 #!/bin/sh
-# The owner's part of `data/cache_database.sh`.
+# The owner's part of `compare/scripts/cache_database.sh`.
 # Arguments: $1 the directory `member`, $2 the seconds after which to give up.
 # Writes: nothing.
 #

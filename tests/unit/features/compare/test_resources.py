@@ -7,8 +7,7 @@ import os
 import pytest
 
 from tests.shells import runs
-
-from .programs import SILENT_SUCCESS
+from tests.unit.scripts.programs import SILENT_SUCCESS
 
 # The files of cgroups v2 and v1 for process 7, without any limit.
 VERSION_2 = {
@@ -44,7 +43,7 @@ LIMITS = {
 }
 
 
-@runs("observe/resources")
+@runs("compare/resources")
 @pytest.mark.parametrize("expected", LIMITS)
 def test_the_tightest_limit_of_host_and_cgroups_counts(host, tmp_path, expected):
     files = {"proc/meminfo": "MemAvailable:    1000 kB", "proc/self/cgroup": "0::/user", **LIMITS[expected]}
@@ -52,15 +51,15 @@ def test_the_tightest_limit_of_host_and_cgroups_counts(host, tmp_path, expected)
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(f"{text}\n")
     swapped = {"/proc/": f"{tmp_path}/proc/", "/sys/fs/cgroup": tmp_path / "cgroup"}
-    assert host.run("observe/resources", 7, swapped=swapped) == (0, f"{expected}\n", "")
+    assert host.run("compare/resources", 7, swapped=swapped) == (0, f"{expected}\n", "")
 
 
-@runs("data/cache_database", "data/cache_database.owner")
+@runs("compare/cache_database", "compare/cache_database.owner")
 def test_reading_the_database_prints_nothing_and_ends_in_time(host, tmp_path):
     database = tmp_path / "member/snap/db"
     database.parent.mkdir(parents=True)
     database.write_text("secret")
-    assert host.run("data/cache_database", tmp_path, 60) == SILENT_SUCCESS
+    assert host.run("compare/cache_database", tmp_path, 60) == SILENT_SUCCESS
     database.unlink()
     os.mkfifo(database)  # reading it never ends
-    assert host.run("data/cache_database", tmp_path, 0.1).code == 124  # timed out
+    assert host.run("compare/cache_database", tmp_path, 0.1).code == 124  # timed out

@@ -5,4 +5,4 @@
 
 . lib/as_data_owner.sh
 
-as_data_owner "$1" "$(cat data/cache_database.owner.sh)" "$1/member" "$2"
+as_data_owner "$1" "$(cat compare/cache_database.owner.sh)" "$1/member" "$2"

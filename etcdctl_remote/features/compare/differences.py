@@ -15,8 +15,8 @@ from itertools import groupby
 from operator import itemgetter
 from pathlib import Path
 
-from ..etcd.api import protobuf
-from ..etcd.files.bbolt import Database, Entry, Malformed
+from ...etcd.api import protobuf
+from ...etcd.files.bbolt import Database, Entry, Malformed
 
 _COMPACTIONS = (b"scheduledCompactRev", b"finishedCompactRev")
 """The entries of the bucket `meta` that say how far the history is compacted."""

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...features.compare.comparison import Comparison, advise
+from ...console.terminal.tables import Cell, Table
 from ...values import untrusted
-from ..terminal.tables import Cell, Table
+from .comparison import Comparison, advise
 
 
 def table(comparison: Comparison) -> Table:
