@@ -35,7 +35,7 @@ SCRIPTS_WITHOUT_OUTPUT = (
     "etcdctl/read",
     "observe/connections",
     "backups/list_aside",
-    "data/moved",
+    "deploy/moved",
 )
 
 

@@ -19,13 +19,13 @@ from ...engine.rollout import apply, planner
 from ...engine.rollout.desired_state import DesiredState, as_deployed
 from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Refused
-from ...observed.clients.plain_clients import SECONDS, ObservedClients, plain_clients, watch
 from ...observed.member.ports import ports_of
 from ...observed.state import ClusterState
 from ...plan.step import LossNote, Plan
 from ...remote.host import Host
 from ...values.codes import Coded
 from ...values.dangers import Circumstance, Danger
+from .plain_clients import SECONDS, ObservedClients, plain_clients, watch
 
 
 def moves_peers(desired: DesiredState, state: ClusterState) -> bool:

@@ -9,8 +9,8 @@ from ...desired.host.identity import Identity
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.ownership import identity_of
 from ...engine.session.session import Session
-from ...observed.data.moved_data import read_moved
 from ...observed.state import ClusterState, Data, quorum
+from .moved_data import read_moved
 
 Moved = Mapping[str, Mapping[str, Identity]]
 """The identity of the member whose data was moved aside, by node and then by date."""

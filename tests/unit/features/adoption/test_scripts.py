@@ -20,7 +20,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.engine.releases.distribution import read_offer
-from etcdctl_remote.observed.clients import plain_clients
+from etcdctl_remote.features.deploy import plain_clients
 from etcdctl_remote.observed.host.answer import read_encoded_values
 from etcdctl_remote.scripts import sections
 from tests.shells import runs
@@ -279,7 +279,7 @@ def test_data_changes_owner_only_while_etcd_is_stopped(host, tmp_path):
 
 
 @pytest.mark.slow
-@runs("observe/plain_clients")
+@runs("deploy/plain_clients")
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root sees packets")
 # 17 03 03 begins a TLS record.
 @pytest.mark.parametrize(("data", "expected"), [(b"GET / HTTP/1.1", "plain"), (b"\x17\x03\x03\0\1x", "tls")])
@@ -290,7 +290,7 @@ def test_packets_show_whether_a_connection_uses_tls(host, data, expected):
         socket.create_connection(server.getsockname()) as client,
     ):
         port = server.getsockname()[1]
-        with host.start("observe/plain_clients", port, 1) as process:  # watches for 1 s
+        with host.start("deploy/plain_clients", port, 1) as process:  # watches for 1 s
             while process.poll() is None:
                 client.sendall(data)
                 with suppress(subprocess.TimeoutExpired):

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.observed.clients.plain_clients import plain_clients, read
+from etcdctl_remote.features.deploy.plain_clients import plain_clients, read
 
 # Lines of `ss`. SERVER is a connection from 10.0.0.9. LOCAL has both ends of one on this host, and `{}` stands for the
 # process at the client's end.

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 
 from ... import scripts
+from ...observed.clients.connections import own_ends, read_connections, read_sockets
 from ...remote.host import Command, Host
-from .connections import own_ends, read_connections, read_sockets
 
 SECONDS = 11
 """How long packets are watched. Patroni talks to etcd every ten seconds."""
@@ -23,7 +23,7 @@ def watch(host: Host, port: int, pid: int, http_addresses: Collection[str]) -> O
     """Watch one member's clients. `pid` is etcd's. Connections to `http_addresses` are ignored: http stays on there."""
     about = "watch for connections without TLS"
     words = (str(port), str(SECONDS))
-    command = Command(scripts.load("observe/plain_clients"), words, about=about, writes=False)
+    command = Command(scripts.load("deploy/plain_clients"), words, about=about, writes=False)
     return read(host.run(command).text, port, pid, http_addresses)
 
 

@@ -18,25 +18,25 @@ DATE = "20261121T062927"
 
 def make_member_data(place):
     (place / "member/wal").mkdir(parents=True)
-    (place / "etcdctl-remote.identity").write_text("whose\n")  # `data/moved` prints this after the date
+    (place / "etcdctl-remote.identity").write_text("whose\n")  # `deploy/moved` prints this after the date
     return place
 
 
-@runs("data/moved", "data/move_back")
+@runs("deploy/moved", "data/move_back")
 @pytest.mark.parametrize("aside", [f"etcd.{DATE}", f"etcd/moved-aside.{DATE}"])
 def test_data_is_moved_back_once_and_data_kept_by_a_restore_is_not_listed(host, tmp_path, aside):
     host.add("systemctl", "echo inactive")
     data = tmp_path / "etcd"
     make_member_data(tmp_path / aside)
     (tmp_path / aside / "moved-aside.20200101T000000/member/wal").mkdir(parents=True)  # still older data
-    assert host.run("data/moved", data, "").stdout == f"{DATE} whose\n"
+    assert host.run("deploy/moved", data, "").stdout == f"{DATE} whose\n"
 
     for _ in range(2):
         assert host.run("data/move_back", data, DATE).code == 0
     (data / "moved-aside.20200101T000000/whole").touch()  # marks data that a restore has kept
     assert (data / "member/wal").is_dir()
     assert not (tmp_path / aside).exists()
-    assert host.run("data/moved", data, "").stdout == ""
+    assert host.run("deploy/moved", data, "").stdout == ""
 
 
 @runs("data/move_back.owner")
@@ -95,7 +95,7 @@ def test_only_etcds_files_move_aside_and_back(host, home):
         # The directory, its new name, the place for etcd's files alone, no identity, and what the directory holds.
         assert host.run("data/move_aside", place, f"{place}.{DATE}", place / aside, "", holds).code == 0
     assert (names(home), names(wal)) == ([".bashrc", "default", aside, "wal"], [aside, "notes"])
-    assert host.run("data/moved", home, wal).stdout.split() == [DATE]
+    assert host.run("deploy/moved", home, wal).stdout.split() == [DATE]
 
     for place in (wal, home):
         assert host.run("data/move_back", place, DATE).code == 0

@@ -16,7 +16,7 @@ DATE = re.compile(r"2[0-9]{7}T[0-9]{6}")  # such as 20250131T235959
 def read_moved(cluster: ClusterSpec, host: Host) -> dict[str, Identity]:
     """Return the member of each directory that was moved aside, by date. Other clusters and nodes are left out."""
     words = (cluster.paths.data, cluster.paths.wal or "")
-    command = Command(scripts.load("data/moved"), words, "look for data that was moved aside", writes=False)
+    command = Command(scripts.load("deploy/moved"), words, "look for data that was moved aside", writes=False)
     by_date = {}
     for line in host.run(command).text.split("\n"):
         date, _, content = line.partition(" ")
