@@ -26,8 +26,8 @@ def diagnose(context: Context, inventory: str = "", output: str = "text", since:
 
     Example: `etcdctl-remote diagnose --since 30m`
     """
-    from ..console.views.diagnosis import DiagnosisView, document
     from ..features.diagnose.diagnose import diagnose as operation
+    from ..features.diagnose.views import DiagnosisView, document
 
     seconds = max(1, int(parse_duration(since, "--since").total_seconds()))
     findings = look("diagnose", lambda session: operation(session, seconds), inventory, output)

@@ -27,7 +27,7 @@ class Samples:
 
     @classmethod
     def parse(cls, text: str) -> Samples:
-        """Read the output of `diagnose/sample.sh`."""
+        """Read the output of `diagnose/scripts/sample.sh`."""
         first, _, second = text.partition("\n@@second\n")
         return cls(_read_counters(first), _read_counters(second))
 

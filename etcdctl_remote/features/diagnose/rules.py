@@ -1,7 +1,7 @@
 """The causes of a slow cluster: one function each, and one table. Pure.
 
 A rule looks at one member, and yields a `Sign` only from numbers that show the cause itself. A symptom is not enough:
-etcd blames the disk for every late heartbeat. The counters in `member.host` come from `scripts/diagnose/sample.sh`, and
+etcd blames the disk for every late heartbeat. The counters in `member.host` come from `diagnose/scripts/sample.sh`, and
 are read twice: `host[name]` is the second value, `rise` its growth, `rate` that per second, and `ratio` that of two rises.
 """
 

@@ -12,7 +12,6 @@ from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.views import (
     alarms,
     audit,
-    diagnosis,
     may,
     members,
     overview,
@@ -41,6 +40,7 @@ from etcdctl_remote.features.backups.views import backup_list, backup_results, s
 from etcdctl_remote.features.certificates.views import certificates
 from etcdctl_remote.features.compare import views as comparison
 from etcdctl_remote.features.compare.comparison import Comparison
+from etcdctl_remote.features.diagnose import views as diagnosis
 from etcdctl_remote.features.diagnose.diagnose import Findings
 from etcdctl_remote.features.diagnose.evidence import Evidence
 from etcdctl_remote.features.diagnose.timeline import Moment

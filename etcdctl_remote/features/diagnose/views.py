@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
-from ...features.diagnose.diagnose import SAMPLE_SECONDS, Findings
-from ...features.diagnose.rules import RULES
+from ...console.terminal.clean import one_line
+from ...console.terminal.style import Paint
+from ...console.terminal.tables import Cell, Table
 from ...values.quantities import age, seconds
-from ..terminal.clean import one_line
-from ..terminal.style import Paint
-from ..terminal.tables import Cell, Table
+from .diagnose import SAMPLE_SECONDS, Findings
+from .rules import RULES
 
 MAX_SHOWN_EVENTS = 15
 DAY_SECONDS = 86400
