@@ -13,8 +13,8 @@ from pathlib import Path
 
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Problem
-from etcdctl_remote.lab import nodes as labs
-from etcdctl_remote.lab import releases
+from etcdctl_remote.features.lab import nodes as labs
+from etcdctl_remote.features.lab import releases
 from tests.lab import owners
 
 from . import kubernetes, table

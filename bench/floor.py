@@ -16,7 +16,7 @@ from pathlib import Path
 from etcdctl_remote.desired.host.spec import HostSpec
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.lab.model import Lab, LabNode
+from etcdctl_remote.features.lab.model import Lab, LabNode
 from etcdctl_remote.observed.member import etcdctl
 
 Script = tuple[str, ...]

@@ -12,10 +12,10 @@ from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 
+from etcdctl_remote.features.lab import nodes as labs
+from etcdctl_remote.features.lab import releases
+from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.recovery.kubernetes.second_look import WAIT
-from etcdctl_remote.lab import nodes as labs
-from etcdctl_remote.lab import releases
-from etcdctl_remote.lab.hosts import execute
 from tests.lab import owners
 from tests.simulation.kube_values import Stored, claim_and_volume, definition, service
 

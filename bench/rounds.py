@@ -17,9 +17,9 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab import access, releases
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab import access, releases
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.quorum_view import JUST_BOOTED

@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 from random import Random
 
-from etcdctl_remote.lab import releases
+from etcdctl_remote.features.lab import releases
 from tests.contract import pasts
 from tests.contract.plain_member import running_etcd, wait_for_leader
 

@@ -14,8 +14,8 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.session.cache import cache_dir
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.features.backups.programs import unpack_local_programs
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 from tests.lab import faults, writer
 
 from .rounds import Bench

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import cast
 
 from etcdctl_remote.etcd.api.grpc import Grpc
-from etcdctl_remote.lab import releases
+from etcdctl_remote.features.lab import releases
 from etcdctl_remote.remote.tunnels import SshTunnel, TunnelChannel
 from tests.cluster.database_load import to_base64
 from tests.contract.plain_member import running_etcd, wait_for_leader

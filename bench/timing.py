@@ -17,7 +17,7 @@ from statistics import median
 from typing import BinaryIO
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab.model import Lab, LabNode, each
+from etcdctl_remote.features.lab.model import Lab, LabNode, each
 from tests.cluster.slow_line import Line
 from tests.cluster.terminal import take_terminal
 

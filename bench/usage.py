@@ -13,7 +13,7 @@ import tempfile
 from contextlib import closing
 from pathlib import Path
 
-from etcdctl_remote.lab import releases
+from etcdctl_remote.features.lab import releases
 from tests.cluster.database_load import to_base64
 from tests.contract.plain_member import running_etcd, wait_for_leader
 

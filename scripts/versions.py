@@ -15,8 +15,8 @@ from typing import Any
 from etcdctl_remote.desired.etcd import versions
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Problem
-from etcdctl_remote.lab.machine import sh
-from etcdctl_remote.lab.releases import find_go
+from etcdctl_remote.features.lab.machine import sh
+from etcdctl_remote.features.lab.releases import find_go
 
 MODULE = "go.etcd.io/etcd/server/v3"
 FLAG = re.compile(r'\bfs\.\w*Var\((?:(?!\bfs\.|\n}).)*?,\s*"([a-z][a-z0-9.-]*)",', re.DOTALL)

@@ -20,8 +20,8 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab import access, releases
-from etcdctl_remote.lab import nodes as labs
+from etcdctl_remote.features.lab import access, releases
+from etcdctl_remote.features.lab import nodes as labs
 from tests import released, shells
 from tests.cluster import matrix, matrix_page, preinstalled, secrets
 from tests.cluster.version_pairs import PAIRS

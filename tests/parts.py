@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from etcdctl_remote.errors import Problem
-from etcdctl_remote.lab import engine
+from etcdctl_remote.features.lab import engine
 from tests import exit_codes
 
 PYTEST_COUNTS = re.compile(r"^[= ]*(\d+ \w+(?:, \d+ \w+)*) in [\d.]+s", re.M)

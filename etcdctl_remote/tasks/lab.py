@@ -15,7 +15,7 @@ from .runner.flags import command, helps
 from .runner.running import changing_without_question, screen
 
 if TYPE_CHECKING:
-    from ..lab.nodes import Lab
+    from ..features.lab.nodes import Lab
 
 
 @changing_without_question
@@ -96,7 +96,7 @@ def _import_lab() -> ModuleType:
         from ..local.extras import extra_install_command
 
         raise UsageError("the lab needs the docker package", extra_install_command("lab"))
-    from ..lab import nodes
+    from ..features.lab import nodes
 
     return nodes
 

@@ -7,9 +7,9 @@ from contextlib import contextmanager
 
 import yaml
 
-from etcdctl_remote.lab import releases
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab import releases
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 from tests.lab.writer import PAUSE, writing
 
 from . import drive, installers

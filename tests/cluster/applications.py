@@ -15,8 +15,8 @@ from itertools import pairwise
 import pytest
 import yaml
 
-from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.image import SUITES
+from etcdctl_remote.features.lab.hosts import execute, write
+from etcdctl_remote.features.lab.image import SUITES
 from tests import waiting
 
 from . import debian_packages, declared_clients, downloads

@@ -19,8 +19,8 @@ from pathlib import Path
 from threading import Event, Thread
 from typing import NamedTuple
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import LabNode
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import LabNode
 
 EXECUTED = 1309
 """The type of the audit message that has a program's arguments. This constant and the next ones are from linux/audit.h."""

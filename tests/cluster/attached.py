@@ -6,8 +6,8 @@ import shutil
 from contextlib import contextmanager
 from dataclasses import replace
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 from etcdctl_remote.plan.journal_entries import journal_path
 from tests import exit_codes
 from tests.attached_commands import refused_commands

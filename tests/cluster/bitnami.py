@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab.hosts import execute, write
+from etcdctl_remote.features.lab.model import each
 
 from . import containers
 

@@ -6,8 +6,8 @@ import json
 from typing import Any
 
 from etcdctl_remote.engine.rollout.canary import PREFIX
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab
 
 from . import matrix
 from .killing import last_run

@@ -6,7 +6,7 @@ import shlex
 import subprocess
 from pathlib import Path
 
-from etcdctl_remote.lab.model import Lab, LabNode, each
+from etcdctl_remote.features.lab.model import Lab, LabNode, each
 
 
 def run_printed_etcdctl(

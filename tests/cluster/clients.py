@@ -9,8 +9,8 @@ from collections.abc import Mapping
 from contextlib import AbstractContextManager
 from pathlib import Path
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab
 from tests.lab.writer import PAUSE, Client, WriteLog, equip, give_ca_bundle, writing
 from tests.waiting import PATIENCE
 

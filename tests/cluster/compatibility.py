@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 from typing import Any
 
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.model import Lab
 from tests.released import Installed
 from tests.waiting import until
 

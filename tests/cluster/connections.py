@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
-from etcdctl_remote.lab import nodes as labs
+from etcdctl_remote.features.lab import nodes as labs
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.fleet import Fleet

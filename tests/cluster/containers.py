@@ -8,10 +8,10 @@ from dataclasses import dataclass
 
 import yaml
 
-from etcdctl_remote.lab import nodes as labs
-from etcdctl_remote.lab import releases
-from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab import nodes as labs
+from etcdctl_remote.features.lab import releases
+from etcdctl_remote.features.lab.hosts import execute, write
+from etcdctl_remote.features.lab.model import each
 from tests.lab import owners
 from tests.waiting import until
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests.waiting import until
 
 from . import drive

@@ -5,8 +5,8 @@ from __future__ import annotations
 import hashlib
 import subprocess
 
-from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.image import SUITES
+from etcdctl_remote.features.lab.hosts import execute, write
+from etcdctl_remote.features.lab.image import SUITES
 
 from . import downloads
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 
 from . import drive
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 import yaml
 
-from etcdctl_remote.lab.hosts import execute, write
+from etcdctl_remote.features.lab.hosts import execute, write
 from tests.waiting import until
 
 from .installers import as_pem, issue

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab import releases
-from etcdctl_remote.lab.machine import debian_mirror
+from etcdctl_remote.features.lab import releases
+from etcdctl_remote.features.lab.machine import debian_mirror
 from etcdctl_remote.local.disk import one_at_a_time
 
 

@@ -22,8 +22,8 @@ from typing import Any, TypeVar
 
 from cryptography import x509
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, LabNode, each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, LabNode, each
 from etcdctl_remote.plan.journal_entries import journal_path
 from etcdctl_remote.tasks import namespace
 from tests.journals import read

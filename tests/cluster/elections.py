@@ -7,8 +7,8 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, LabNode
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, LabNode
 
 JOURNAL = "journalctl --sync; journalctl -q -u etcd.service -o json --no-pager"
 BECAME_LEADER = re.compile(r"\w+ became leader at term (\d+)")

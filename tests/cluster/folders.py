@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pyrage
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 
 from . import drive

@@ -81,7 +81,7 @@ def start_server() -> socket.socket:
 def load() -> None:
     """Import the whole program. Then freeze the garbage collector, so that forks keep sharing the memory pages."""
     for module in pkgutil.walk_packages(etcdctl_remote.__path__, "etcdctl_remote."):
-        if not module.name.startswith(("etcdctl_remote.lab", "etcdctl_remote.__main__")):
+        if not module.name.startswith(("etcdctl_remote.features.lab", "etcdctl_remote.__main__")):
             importlib.import_module(module.name)
     importlib.import_module("jinja2")
     gc.collect()

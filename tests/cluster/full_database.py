@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab
 from tests import exit_codes
 
 from . import database_load, drive

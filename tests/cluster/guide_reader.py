@@ -11,7 +11,7 @@ from dataclasses import replace
 
 import yaml
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests.lab.fixture_types import NEWEST
 from tests.waiting import PATIENCE
 

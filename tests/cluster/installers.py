@@ -13,9 +13,9 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from etcdctl_remote.lab import releases
-from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab import releases
+from etcdctl_remote.features.lab.hosts import execute, write
+from etcdctl_remote.features.lab.model import each
 from tests.waiting import until
 
 from . import debian_packages, preinstalled

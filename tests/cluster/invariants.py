@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, LabNode, each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, LabNode, each
 from tests.lab.writer import WriteLog
 from tests.waiting import PATIENCE
 

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.model import Lab
 from etcdctl_remote.plan.journal_entries import journal_path
 from tests.journals import read, runs
 

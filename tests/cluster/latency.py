@@ -11,9 +11,9 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.machine import ensure_program, sh
-from etcdctl_remote.lab.model import LabNode
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.machine import ensure_program, sh
+from etcdctl_remote.features.lab.model import LabNode
 from tests.waiting import until
 
 INTERFACES = Path("/sys/class/net")

@@ -15,8 +15,8 @@ from itertools import product
 from pathlib import Path
 from typing import Any
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, each
 from etcdctl_remote.plan.journal_entries import journal_path
 from tests import exit_codes
 from tests.journals import read

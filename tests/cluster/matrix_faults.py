@@ -8,8 +8,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, LabNode, each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, LabNode, each
 from tests.lab import faults
 
 from .matrix_tasks import AWAIT_ANSWER, second_address

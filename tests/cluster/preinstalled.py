@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.model import Lab, LabNode, each
+from etcdctl_remote.features.lab.hosts import execute, write
+from etcdctl_remote.features.lab.model import Lab, LabNode, each
 
 MARK = "preinstalled"
 """The pytest mark of such tests."""

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab
 from tests.lab.writer import WriteLog
 
 from . import clients, drive

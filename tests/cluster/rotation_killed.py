@@ -6,7 +6,7 @@ from collections import Counter
 from pathlib import Path
 
 from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.model import Lab
 from etcdctl_remote.pki.generation import State
 from etcdctl_remote.pki.store import Store
 

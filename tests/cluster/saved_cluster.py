@@ -10,8 +10,8 @@ import shutil
 import time
 from contextlib import suppress
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, LabNode, each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, LabNode, each
 from tests.lab import faults
 from tests.lab.fixture_types import NEWEST
 from tests.waiting import PATIENCE

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 
-from etcdctl_remote.lab.model import Lab, LabNode
+from etcdctl_remote.features.lab.model import Lab, LabNode
 
 from . import drive
 

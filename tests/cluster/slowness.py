@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab.engine import connect
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.engine import connect
+from etcdctl_remote.features.lab.hosts import execute
 from tests.lab import faults
 from tests.matrix_record import NOT_APPLICABLE
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.model import Lab
 from tests.cluster import drive
 
 DATA = "/var/lib/etcd"

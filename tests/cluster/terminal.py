@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.model import Lab
 from tests.waiting import PATIENCE
 
 from . import drive, secrets

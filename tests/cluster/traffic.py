@@ -7,8 +7,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from itertools import pairwise
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, LabNode
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, LabNode
 
 # Each write is retried until it is acknowledged, and its time is appended to `acked`. Then the key is read
 # back through another member, with a linearizable read that is retried too.

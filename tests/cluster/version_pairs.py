@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TypeVar
 
-from etcdctl_remote.lab.image import SUITES
-from etcdctl_remote.lab.releases import BUILT_WITH_GO
+from etcdctl_remote.features.lab.image import SUITES
+from etcdctl_remote.features.lab.releases import BUILT_WITH_GO
 
 Point = TypeVar("Point")
 

@@ -15,7 +15,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from urllib.request import Request
 
-from etcdctl_remote.lab.releases import cache
+from etcdctl_remote.features.lab.releases import cache
 from tests.ports import free_port
 from tests.waiting import PATIENCE, until
 

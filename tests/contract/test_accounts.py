@@ -10,7 +10,7 @@ from etcdctl_remote.etcd.api.gateway import STATUS, Denied, Token, to_base64
 from etcdctl_remote.etcd.api.grpc import Grpc
 from etcdctl_remote.features.auth import admin
 from etcdctl_remote.features.auth.changes import DISABLE, ENABLE, Account, plan_deletions, plan_grants
-from etcdctl_remote.lab.releases import FOR_TESTS
+from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.certificates.tls import HTTP2
 from etcdctl_remote.observed.clients import accounts
 from etcdctl_remote.observed.clients.accounts import MARK, READ, READWRITE, Permission

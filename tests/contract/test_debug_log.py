@@ -16,7 +16,7 @@ from etcdctl_remote import scripts
 from etcdctl_remote.errors import CommandFailed, TimedOut
 from etcdctl_remote.etcd.api.gateway import STATUS, Denied, Gateway, Token
 from etcdctl_remote.etcd.api.grpc import Grpc
-from etcdctl_remote.lab.releases import FOR_TESTS
+from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.certificates.tls import HTTP1, HTTP2
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.values.secret import Login, Secret

@@ -14,7 +14,7 @@ import pytest
 
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.features.backups.trial_member import DrillResult, NoRoom, Unrestorable, drill_locally
-from etcdctl_remote.lab.releases import FOR_TESTS
+from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.plan.steps.snapshot import members
 from tests import laptop_drill
 from tests.contract.plain_member import running_etcd, wait_for_leader

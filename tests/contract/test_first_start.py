@@ -16,7 +16,7 @@ import pytest
 
 from etcdctl_remote import scripts
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.lab.releases import FOR_TESTS
+from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.data.directory import read_contents
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.plan.steps.data import SetAside

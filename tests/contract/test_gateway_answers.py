@@ -16,7 +16,7 @@ import pytest
 
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.etcd.api.grpc import Grpc
-from etcdctl_remote.lab.releases import FOR_TESTS
+from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.local.background import result_within, start_in_background
 from etcdctl_remote.observed.member import etcdctl
 from etcdctl_remote.observed.member.answers import SECONDS, Answers, MemberConnections

@@ -14,9 +14,9 @@ import pytest
 from etcdctl_remote.errors import Damaged
 from etcdctl_remote.etcd.files.revisions import Revisions
 from etcdctl_remote.features.auth import admin
+from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.features.recovery.key_source import keys_in_backup
 from etcdctl_remote.features.status.usage import usage
-from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.data import keys
 from etcdctl_remote.observed.data.keys import KeyValue, Selection, to_base64
 from etcdctl_remote.observed.data.quota import MAX_WRITE_BYTES

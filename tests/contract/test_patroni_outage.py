@@ -21,11 +21,11 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.etcd.api.grpc import Grpc
 from etcdctl_remote.features.adoption.steps import EndRecord
 from etcdctl_remote.features.auth.steps import ChangeAuth
+from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.features.patroni import outage_pause, patroni, resume
 from etcdctl_remote.features.patroni.part import PatroniPart
 from etcdctl_remote.features.patroni.record import read_records
 from etcdctl_remote.features.unfinished.in_etcd import has_our_pause
-from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.data.keys import to_base64
 from etcdctl_remote.plan.events import Waiting
 from etcdctl_remote.plan.permit import permit_for_steps

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 import pytest
 
 from etcdctl_remote.etcd.api.grpc import Grpc
-from etcdctl_remote.lab.releases import FOR_TESTS
+from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.clients.patroni_search import Search, find_scopes
 from etcdctl_remote.observed.data import keys
 from etcdctl_remote.observed.data.keys import to_base64

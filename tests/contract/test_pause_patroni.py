@@ -13,9 +13,9 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.etcd.files.revisions import Revisions
+from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.features.patroni import old_keys
 from etcdctl_remote.features.patroni.rebuild_pause import Pause
-from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.data.keys import KeyValue
 from etcdctl_remote.plan.step import ignore_progress
 from etcdctl_remote.plan.steps.edit_snapshot import EditSnapshot

@@ -19,7 +19,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.features.certificates.issue import issue
-from etcdctl_remote.lab.releases import FOR_TESTS
+from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.connectivity.attempt import Reach, connect
 from etcdctl_remote.observed.connectivity.setup import Port, Url
 from etcdctl_remote.observed.member.etcdctl import listed_by_peer_port

@@ -10,7 +10,7 @@ from contextlib import suppress
 
 import pytest
 
-from etcdctl_remote.lab.releases import FOR_TESTS
+from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.connectivity.client_port import PortClient
 from etcdctl_remote.observed.connectivity.setup import Url
 from etcdctl_remote.observed.member import log_events

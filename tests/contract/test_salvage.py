@@ -26,7 +26,7 @@ from etcdctl_remote.features.backups.salvage.files import unpack_member_files
 from etcdctl_remote.features.backups.salvage.findings import examine
 from etcdctl_remote.features.backups.salvage.method import Outcome
 from etcdctl_remote.features.backups.salvage.salvage import NothingTrue
-from etcdctl_remote.lab import releases
+from etcdctl_remote.features.lab import releases
 from etcdctl_remote.observed.diagnosis.log_patterns import Topic
 from etcdctl_remote.observed.diagnosis.log_reader import find_failure
 from etcdctl_remote.remote.host import Command

@@ -25,7 +25,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Versio
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.rollout.trials.new_settings import trial_starts
-from etcdctl_remote.lab.releases import FOR_TESTS
+from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.pki.renewal import first_generation, renew_leaves
 from etcdctl_remote.plan.steps.snapshot import main_error_line

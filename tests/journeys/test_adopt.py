@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from etcdctl_remote.engine.rollout import canary
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import adopting, drive
 from tests.cluster.installers import INSTALLERS, installed_cluster
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.model import Lab
 from tests import exit_codes
 from tests.cluster import clients, drive, invariants
 from tests.cluster.killing import last_plan, restarts_in

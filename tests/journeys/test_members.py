@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab
 from tests import exit_codes
 from tests.cluster import clients, drive, invariants
 from tests.lab import faults

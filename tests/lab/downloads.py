@@ -10,9 +10,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from etcdctl_remote.lab import releases
-from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.model import Lab, LabNode
+from etcdctl_remote.features.lab import releases
+from etcdctl_remote.features.lab.hosts import execute, write
+from etcdctl_remote.features.lab.model import Lab, LabNode
 from tests.unit.mirror import Mirror, serve
 
 LENT = "/usr/local/lib/lent"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab.machine import Say, arch, ensure_program, quiet, sh
+from etcdctl_remote.features.lab.machine import Say, arch, ensure_program, quiet, sh
 
 
 def emulate(machine: str, say: Say = quiet) -> None:

@@ -7,8 +7,8 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 
 from etcdctl_remote.errors import TimedOut
-from etcdctl_remote.lab.hosts import await_boot, execute
-from etcdctl_remote.lab.model import Lab, LabNode, each
+from etcdctl_remote.features.lab.hosts import await_boot, execute
+from etcdctl_remote.features.lab.model import Lab, LabNode, each
 from tests.lab.scripts import script
 from tests.waiting import until
 

@@ -6,8 +6,8 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Protocol, TypedDict, Unpack
 
-from etcdctl_remote.lab import nodes as labs
-from etcdctl_remote.lab import releases
+from etcdctl_remote.features.lab import nodes as labs
+from etcdctl_remote.features.lab import releases
 
 NEWEST = releases.FOR_TESTS[0]
 UPGRADE = releases.FOR_TESTS[:2]

@@ -6,10 +6,10 @@ import os
 from pathlib import Path
 from typing import Any
 
-from etcdctl_remote.lab.engine import connect_if_running
-from etcdctl_remote.lab.hosts import LABEL, STATE
-from etcdctl_remote.lab.machine import Say, quiet
-from etcdctl_remote.lab.nodes import down
+from etcdctl_remote.features.lab.engine import connect_if_running
+from etcdctl_remote.features.lab.hosts import LABEL, STATE
+from etcdctl_remote.features.lab.machine import Say, quiet
+from etcdctl_remote.features.lab.nodes import down
 
 
 def me() -> str:

@@ -11,8 +11,8 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 from etcdctl_remote.errors import Failed, Problem
-from etcdctl_remote.lab import engine, image, releases
-from etcdctl_remote.lab.machine import Say, arch, ensure_program
+from etcdctl_remote.features.lab import engine, image, releases
+from etcdctl_remote.features.lab.machine import Say, arch, ensure_program
 from tests import exit_codes
 from tests.lab.emulation import emulate
 from tests.lab.fixture_types import MATRIX_ONLY, MIXED, UPGRADE

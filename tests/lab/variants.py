@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import LabNode
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import LabNode
 from tests.lab.scripts import script
 
 

@@ -16,10 +16,10 @@ import time
 from pathlib import Path
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab import access, image, releases
-from etcdctl_remote.lab.machine import ensure_program, sh
-from etcdctl_remote.lab.model import Lab
-from etcdctl_remote.lab.scripts import script
+from etcdctl_remote.features.lab import access, image, releases
+from etcdctl_remote.features.lab.machine import ensure_program, sh
+from etcdctl_remote.features.lab.model import Lab
+from etcdctl_remote.features.lab.scripts import script
 from tests.ports import free_port
 from tests.waiting import PATIENCE
 

@@ -26,7 +26,7 @@ from pathlib import Path
 from typing import Any, Literal
 from urllib.parse import urlsplit
 
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.model import Lab
 
 TIMEOUT = 0.2
 """The timeout in seconds of each phase of a request: connection, handshake and answer."""

@@ -6,7 +6,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import declared_clients
 
 HOST = "n4"

@@ -6,8 +6,8 @@ import shlex
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
-from etcdctl_remote.lab.hosts import write
-from etcdctl_remote.lab.image import UUTILS
+from etcdctl_remote.features.lab.hosts import write
+from etcdctl_remote.features.lab.image import UUTILS
 from tests import released
 from tests.cluster import adopting, compatibility, folders, installers
 from tests.cluster.attached import owners_files

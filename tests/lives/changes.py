@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from etcdctl_remote.desired.inventory.reader import load
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.features.attach.installation import record
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.pki.store import Store
 from tests.cluster import invariants
 

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from etcdctl_remote.desired.inventory.abilities import ON_ATTACHED
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 from tests import exit_codes
 from tests.cluster import attached, drive
 

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import yaml
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, each
 from etcdctl_remote.tasks import namespace
 from tests import exit_codes
 from tests.cluster import adopting, drive, follow_advice

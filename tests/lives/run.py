@@ -7,7 +7,7 @@ import traceback
 from contextlib import contextmanager
 from dataclasses import replace
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import released
 from tests.cluster import compatibility, drive
 from tests.lab.fixture_types import NEWEST

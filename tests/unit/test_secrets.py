@@ -20,7 +20,7 @@ import pytest
 from cryptography.hazmat.primitives import serialization as ser
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab.model import LabNode
+from etcdctl_remote.features.lab.model import LabNode
 from tests.cluster import arguments, secrets
 from tests.cluster.arguments import decode_arguments
 

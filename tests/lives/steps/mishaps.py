@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import shutil
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 from etcdctl_remote.plan.journal_entries import journal_path
 from tests.cluster import drive, power_damage
 from tests.waiting import until

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.plan.quorum_view import JUST_BOOTED
 from tests import exit_codes
 from tests.cluster import follow_advice, invariants

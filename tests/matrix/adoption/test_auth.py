@@ -12,9 +12,9 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from etcdctl_remote.lab import releases
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab import releases
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 from tests.cluster import adopting, declared_clients, drive, installers
 from tests.cluster.installers import INSTALLERS, installed_cluster
 from tests.waiting import until

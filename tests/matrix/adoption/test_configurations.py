@@ -14,7 +14,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, declared_clients, drive, installers
 from tests.cluster.configurations import CONFIGURATIONS

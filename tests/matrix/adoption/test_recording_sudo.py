@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute, write
+from etcdctl_remote.features.lab.hosts import execute, write
 from tests.cluster import adopting, secrets
 from tests.cluster.installers import INSTALLERS, installed_cluster
 

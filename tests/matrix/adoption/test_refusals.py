@@ -11,7 +11,7 @@ import shlex
 import pytest
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, drive, installers
 from tests.cluster.installers import INSTALLERS, installed_cluster

@@ -2,8 +2,8 @@
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.releases import BUILT_WITH_GO
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.releases import BUILT_WITH_GO
 from tests.cluster import damaged_value, drive
 from tests.waiting import until
 

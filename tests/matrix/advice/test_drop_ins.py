@@ -5,7 +5,7 @@ A *drop-in* is a file that adds lines to a systemd unit. `saved_cluster.restore`
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute, write
+from etcdctl_remote.features.lab.hosts import execute, write
 from tests.cluster import drive, follow_advice, saved_cluster
 from tests.waiting import until
 

@@ -11,8 +11,8 @@ from collections.abc import Callable
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, each
 from tests.cluster import drive, follow_advice, saved_cluster
 from tests.lab import faults
 

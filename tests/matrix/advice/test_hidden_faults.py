@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import drive, saved_cluster
 from tests.cluster.attached import kill_after
 from tests.lab import faults

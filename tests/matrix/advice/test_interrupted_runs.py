@@ -10,8 +10,8 @@ import re
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab
 from etcdctl_remote.plan.journal_entries import journal_path as journal_beside
 from tests import exit_codes
 from tests.cluster import drive, follow_advice, saved_cluster

@@ -12,8 +12,8 @@ from collections.abc import Callable, Mapping
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab
 from tests.cluster import drive, follow_advice, saved_cluster
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]

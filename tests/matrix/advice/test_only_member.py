@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import drive
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]

@@ -5,7 +5,7 @@
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import drive, follow_advice, saved_cluster
 

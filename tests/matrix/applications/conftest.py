@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.lab import releases
-from etcdctl_remote.lab.nodes import Shape
+from etcdctl_remote.features.lab import releases
+from etcdctl_remote.features.lab.nodes import Shape
 from tests.cluster import applications
 from tests.lab.fixture_types import NEWEST
 from tests.matrix.applications.real_programs import remove_programs

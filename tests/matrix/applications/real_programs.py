@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 
 import yaml
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import drive
 from tests.cluster.applications import KUBECTL

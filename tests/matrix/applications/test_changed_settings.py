@@ -17,7 +17,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import adopting
 from tests.lab.fixture_types import NEWEST
 from tests.matrix.applications.changes import ALIAS, Change, all_changes

@@ -11,8 +11,8 @@ import re
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 from tests import exit_codes
 from tests.cluster import adopting, attached, bitnami, containers
 from tests.cluster.bitnami import DATA

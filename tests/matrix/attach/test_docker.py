@@ -12,7 +12,7 @@ import re
 import pytest
 import yaml
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, attached, containers
 from tests.cluster.containers import COMPOSE, DOCKER_RUN, IMAGE, LISTEN

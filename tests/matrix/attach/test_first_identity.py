@@ -12,8 +12,8 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 from tests.cluster import adopting, attached, drive
 from tests.cluster.configurations import PACKAGE
 from tests.cluster.installers import installed_cluster

@@ -10,7 +10,7 @@ import json
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, applications, attached, drive, kubelet
 from tests.cluster.attached import run

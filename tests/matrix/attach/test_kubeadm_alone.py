@@ -10,7 +10,7 @@ import re
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute, write
+from etcdctl_remote.features.lab.hosts import execute, write
 from tests import exit_codes
 from tests.cluster import adopting, applications, attached, drive, kubelet, power_damage
 from tests.cluster.attached import run

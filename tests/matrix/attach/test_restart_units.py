@@ -12,7 +12,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, attached
 from tests.cluster.attached import run

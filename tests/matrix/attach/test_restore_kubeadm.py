@@ -10,8 +10,8 @@ import json
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 from tests import exit_codes
 from tests.cluster import applications, attached, drive, kubelet
 from tests.cluster.attached import run

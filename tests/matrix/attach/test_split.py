@@ -11,7 +11,7 @@ import shlex
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute, write
+from etcdctl_remote.features.lab.hosts import execute, write
 from tests import exit_codes, released
 from tests.cluster import adopting, compatibility, drive, installers, saved_cluster
 from tests.cluster.installers import INSTALLERS, installed_cluster

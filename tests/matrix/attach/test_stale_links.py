@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.observed.member.links import CONNECT_SECONDS
 from tests.cluster import adopting, drive
 from tests.cluster.installers import INSTALLERS, installed_cluster

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute, write
+from etcdctl_remote.features.lab.hosts import execute, write
 from tests.cluster import adopting, attached, drive, secrets
 from tests.cluster.installers import INSTALLERS, installed_cluster
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import adopting, attached, drive
 from tests.cluster.installers import INSTALLERS, installed_cluster
 from tests.waiting import until

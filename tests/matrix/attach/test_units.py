@@ -10,7 +10,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute, write
+from etcdctl_remote.features.lab.hosts import execute, write
 from tests import exit_codes
 from tests.cluster import adopting, attached, drive, installers
 from tests.cluster.attached import run

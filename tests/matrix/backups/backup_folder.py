@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.model import Lab
 
 
 def backup_files(lab: Lab) -> set[str]:

@@ -21,8 +21,8 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.features.backups.fetch import Fetcher
 from etcdctl_remote.features.backups.locations.folder import Folder
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, LabNode, each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, LabNode, each
 from etcdctl_remote.local.spool import spool
 from tests import exit_codes
 from tests.cluster import clients, drive, invariants, saved_cluster

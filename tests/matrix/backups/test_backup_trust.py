@@ -16,7 +16,7 @@ import pyrage
 import pytest
 
 from etcdctl_remote.features.backups.stored.manifest import Manifest, name_of
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.model import Lab
 from tests import exit_codes
 from tests.cluster import drive, invariants, saved_cluster, secrets, terminal
 

@@ -14,10 +14,10 @@ import pytest
 from etcdctl_remote.etcd.files.stored_cluster import stored_cluster
 from etcdctl_remote.features.backups.stored.raw_database import append_checksum
 from etcdctl_remote.features.compare.differences import History, differences
+from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.features.patroni import old_keys
 from etcdctl_remote.features.recovery.key_source import keys_in_backup
 from etcdctl_remote.features.status.usage import usage
-from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.plan.step import ignore_progress
 from etcdctl_remote.plan.steps.edit_snapshot import EditSnapshot
 from etcdctl_remote.values.secret import Login, Secret

@@ -11,7 +11,7 @@ from datetime import timedelta
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import clocks, drive, saved_cluster
 from tests.cluster import declared_clients as clients
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT

@@ -12,8 +12,8 @@ import yaml
 
 from etcdctl_remote.desired.inventory.reader import load
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.lab import releases
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab import releases
+from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import adopting, drive, installers, invariants
 from tests.cluster.installers import INSTALLERS, installed_cluster
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT

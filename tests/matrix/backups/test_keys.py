@@ -8,7 +8,7 @@ import zipfile
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import database_load, drive, full_database
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT

@@ -17,8 +17,8 @@ from pathlib import Path
 import pyrage
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, each
 from tests import exit_codes
 from tests.cluster import drive, invariants, saved_cluster, secrets
 from tests.contract.object_stores import KEYS, moto

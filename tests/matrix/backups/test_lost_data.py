@@ -12,7 +12,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, attached, drive, folders, installers, saved_cluster
 from tests.cluster.installers import INSTALLERS, installed_cluster

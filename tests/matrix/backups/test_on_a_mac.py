@@ -15,7 +15,7 @@ import subprocess
 import pytest
 
 from etcdctl_remote.features.backups.programs import ARCHITECTURES
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes, macos
 from tests.cluster import adopting, drive
 from tests.lab.fixture_types import NEWEST

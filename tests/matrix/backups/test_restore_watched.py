@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, each
 from tests import exit_codes
 from tests.cluster import clients, drive, invariants, saved_cluster
 from tests.cluster.matrix import WRITE_PAUSE

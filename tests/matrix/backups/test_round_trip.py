@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, each
 from tests import exit_codes
 from tests.cluster import clients, drive, invariants
 

@@ -8,7 +8,7 @@ import re
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import drive, power_damage, saved_cluster
 

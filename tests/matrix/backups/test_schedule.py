@@ -9,8 +9,8 @@ from contextlib import contextmanager
 import pytest
 
 from etcdctl_remote.features.backups.stored.manifest import Manifest
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Shape, each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, Shape, each
 from tests import exit_codes
 from tests.cluster import drive, saved_cluster
 from tests.cluster.follow_advice import follow

@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import drive
 
 pytestmark = pytest.mark.cluster

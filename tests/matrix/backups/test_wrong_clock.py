@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.model import Lab
 from etcdctl_remote.plan.journal_entries import journal_path
 from tests import exit_codes
 from tests.cluster import clocks, drive, saved_cluster

@@ -16,8 +16,8 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.model import Lab, LabNode, each
+from etcdctl_remote.features.lab.hosts import execute, write
+from etcdctl_remote.features.lab.model import Lab, LabNode, each
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.csr import new_credential
 from etcdctl_remote.pki.generation import Generation

@@ -14,8 +14,8 @@ import pytest
 
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.renewal import renew_leaves
 from etcdctl_remote.pki.store import Store

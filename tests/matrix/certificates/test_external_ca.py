@@ -14,8 +14,8 @@ import pyrage
 import pytest
 from cryptography import x509
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, LabNode
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, LabNode
 from tests import exit_codes
 from tests.cluster import authorities, drive, secrets
 from tests.lab.fixture_types import NEWEST, Release

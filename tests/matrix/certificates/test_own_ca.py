@@ -13,7 +13,7 @@ import pytest
 from cryptography import x509
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
-from etcdctl_remote.lab.model import Lab, LabNode
+from etcdctl_remote.features.lab.model import Lab, LabNode
 from tests import exit_codes
 from tests.cluster import authorities, drive, secrets
 from tests.lab.fixture_types import NEWEST, Release

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.model import Lab
 from tests import exit_codes
 from tests.cluster import drive, postgres, saved_cluster
 from tests.reporting import SUMMARY_LINE

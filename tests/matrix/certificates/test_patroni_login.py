@@ -11,8 +11,8 @@ from typing import NamedTuple
 import pytest
 import yaml
 
-from etcdctl_remote.lab import releases
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab import releases
+from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import drive
 from tests.lab.fixture_types import LabFactory
 

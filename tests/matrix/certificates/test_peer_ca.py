@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.model import Lab
 from tests import exit_codes
 from tests.cluster import authorities, drive, saved_cluster
 

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 
-from etcdctl_remote.lab.model import Lab, LabNode
+from etcdctl_remote.features.lab.model import Lab, LabNode
 from tests import exit_codes
 from tests.cluster import clients, drive, rotation_killed
 from tests.cluster.drive import Factory

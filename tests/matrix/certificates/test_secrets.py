@@ -14,8 +14,8 @@ import pyrage
 import pytest
 from cryptography.hazmat.primitives import serialization as ser
 
-from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.hosts import execute, write
+from etcdctl_remote.features.lab.model import Lab
 from tests.cluster import drive, secrets
 from tests.cluster.arguments import BY_AUDIT, recording_arguments, why_no_audit
 from tests.reporting import SUMMARY_LINE

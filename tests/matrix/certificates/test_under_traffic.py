@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.model import Lab
 from tests.cluster import clients, drive, invariants
 from tests.cluster.rotation_checks import replace_ca_under_load, served_serials
 

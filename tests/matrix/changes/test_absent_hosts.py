@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes, released
 from tests.cluster import compatibility, drive, saved_cluster
 from tests.cluster import declared_clients as clients

@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from etcdctl_remote.desired.host import render
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import drive, saved_cluster
 

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab
 from tests.cluster import drive
 from tests.cluster.killing import (
     KillPoint,

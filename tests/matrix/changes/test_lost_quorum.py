@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, each
 from tests import exit_codes
 from tests.cluster import drive
 from tests.cluster.matrix_tasks import await_healthy

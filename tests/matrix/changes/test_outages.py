@@ -17,8 +17,8 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, LabNode, Shape, each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, LabNode, Shape, each
 from etcdctl_remote.pki.store import Store
 from tests import exit_codes
 from tests.cluster import drive

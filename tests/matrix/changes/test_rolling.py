@@ -15,8 +15,8 @@ from itertools import pairwise
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, LabNode
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, LabNode
 from etcdctl_remote.plan.journal_entries import journal_path
 from tests import exit_codes
 from tests.cluster import canaries, drive, invariants, saved_cluster

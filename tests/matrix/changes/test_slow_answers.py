@@ -7,7 +7,7 @@ import time
 import pytest
 
 from etcdctl_remote.engine.rollout.stability import SETTLE
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.plan.journal_entries import journal_path
 from tests import exit_codes, journals
 from tests.cluster import adopting, drive, saved_cluster

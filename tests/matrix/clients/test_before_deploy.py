@@ -10,7 +10,7 @@ import socket
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute, write
+from etcdctl_remote.features.lab.hosts import execute, write
 from tests import exit_codes
 from tests.cluster import declared_clients as clients
 from tests.cluster import drive

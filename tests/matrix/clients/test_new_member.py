@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import declared_clients as clients
 from tests.cluster import drive
 

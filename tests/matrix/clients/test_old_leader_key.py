@@ -10,7 +10,7 @@ import re
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import damaged_value, drive, saved_cluster
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 import pytest
 import yaml
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import declared_clients, drive, folders, patroni_pair
 from tests.cluster.compatibility import advice_codes

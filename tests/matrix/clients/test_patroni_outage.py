@@ -13,7 +13,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import adopting, drive, installers, patroni_pair
 from tests.cluster.attached import kill_after
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import drive, patroni_pair
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT

@@ -12,7 +12,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.lab import releases
+from etcdctl_remote.features.lab import releases
 from tests import exit_codes
 from tests.cluster import adopting, drive, installers, invariants, patroni_pair
 

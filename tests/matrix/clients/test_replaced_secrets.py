@@ -16,7 +16,7 @@ import pytest
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, utils
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import adopting, drive
 from tests.cluster import declared_clients as clients
 from tests.cluster.folders import run_with_confirm

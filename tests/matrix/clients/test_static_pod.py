@@ -11,7 +11,7 @@ import re
 import pytest
 import yaml
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import compatibility, drive, kubelet, preinstalled
 from tests.cluster import declared_clients as clients

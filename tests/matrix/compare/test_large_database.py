@@ -12,8 +12,8 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 from tests.cluster import adopting, attached, damaged_value, drive, saved_cluster
 from tests.cluster.damaged_value import KEY, damage
 from tests.cluster.database_load import GatewayClient, fill, sizes, tls_context

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute, write
+from etcdctl_remote.features.lab.hosts import execute, write
 from tests import exit_codes
 from tests.cluster import adopting, attached, drive, saved_cluster
 from tests.cluster.follow_advice import follow, run_and_confirm

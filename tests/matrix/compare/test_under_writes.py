@@ -10,7 +10,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import drive, saved_cluster
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]

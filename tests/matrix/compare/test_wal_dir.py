@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab.hosts import execute, write
+from etcdctl_remote.features.lab.model import each
 from tests import exit_codes
 from tests.cluster import adopting, attached, installers
 from tests.cluster.installers import INSTALLERS, installed_cluster

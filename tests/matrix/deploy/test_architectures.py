@@ -7,9 +7,9 @@ import sys
 import pytest
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab import machine, releases
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, each
+from etcdctl_remote.features.lab import machine, releases
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, each
 from tests.cluster import drive
 from tests.lab import emulation, variants
 from tests.lab.fixture_types import NEWEST

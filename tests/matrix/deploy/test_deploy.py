@@ -18,8 +18,8 @@ from cryptography.hazmat.primitives import serialization as ser
 
 from etcdctl_remote.desired.host.identity import cluster_id, member_id
 from etcdctl_remote.engine.session.task_policy import read_policy
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, LabNode, Shape
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, LabNode, Shape
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.tasks.runner.open_session import open_session
 from tests.cluster import drive

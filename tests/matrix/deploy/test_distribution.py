@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 from tests import exit_codes
 from tests.cluster import clients, debian_packages, drive, invariants
 from tests.cluster.debian_packages import MIRROR, VERSIONS, download

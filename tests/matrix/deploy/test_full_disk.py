@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import drive, saved_cluster
 from tests.cluster.follow_advice import follow
 from tests.cluster.status_queries import DATA, member_ids, status_advice, wait_until

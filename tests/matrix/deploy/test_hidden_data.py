@@ -10,8 +10,8 @@ import json
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, each
 from tests.cluster import drive, saved_cluster
 from tests.cluster.follow_advice import follow
 from tests.cluster.status_queries import DATA, member_ids, status_advice, wait_until

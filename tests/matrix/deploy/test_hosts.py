@@ -9,9 +9,9 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.engine.preflight import checks
-from etcdctl_remote.lab import nodes as labs
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab import nodes as labs
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from tests.cluster.connections import connect_to_lab
 from tests.cluster.latency import delay_round_trips

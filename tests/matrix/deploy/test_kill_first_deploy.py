@@ -10,8 +10,8 @@ import shutil
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, each
 from etcdctl_remote.plan.journal_entries import journal_path
 from tests.cluster import drive
 from tests.cluster.killing import (

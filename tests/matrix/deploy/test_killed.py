@@ -6,7 +6,7 @@ import signal
 
 import pytest
 
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.model import Lab
 from tests import exit_codes
 from tests.cluster import drive
 from tests.cluster.killing import (

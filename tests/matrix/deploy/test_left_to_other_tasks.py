@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.model import Lab
 from tests import exit_codes
 from tests.cluster import drive
 from tests.unit.mirror import Mirror, serve

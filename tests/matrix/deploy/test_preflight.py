@@ -16,8 +16,8 @@ import pytest
 
 from etcdctl_remote.engine.preflight import checks
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.lab import nodes as labs
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab import nodes as labs
+from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.observed.connectivity import connections
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.pki.store import Store

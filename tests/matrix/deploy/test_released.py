@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes, released
 from tests.cluster import adopting, attached, compatibility, drive, folders, installers
 from tests.cluster import declared_clients as clients

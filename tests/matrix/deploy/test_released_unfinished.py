@@ -13,7 +13,7 @@ from contextlib import contextmanager
 import pytest
 import yaml
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.plan.journal_entries import journal_path
 from tests import exit_codes, released
 from tests.cluster import adopting, attached, compatibility, drive, folders, installers, invariants

@@ -13,8 +13,8 @@ from typing import NamedTuple
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab
 from tests.cluster import drive, saved_cluster
 
 pytestmark = pytest.mark.cluster

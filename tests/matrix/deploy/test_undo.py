@@ -11,7 +11,7 @@ import re
 import pytest
 
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes, released
 from tests.cluster import compatibility, drive, invariants, saved_cluster
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT

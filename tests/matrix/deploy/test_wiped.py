@@ -14,8 +14,8 @@ import time
 import pytest
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, LabNode, each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, LabNode, each
 from tests import exit_codes
 from tests.cluster import drive, saved_cluster
 from tests.cluster.killing import kill_deploy_when_all_did, last_run

@@ -10,8 +10,8 @@ import time
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Shape, each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Shape, each
 from tests import exit_codes
 from tests.cluster import database_load, drive, slowness
 from tests.lab.fixture_types import NEWEST

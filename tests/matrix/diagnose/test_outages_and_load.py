@@ -7,7 +7,7 @@ from contextlib import closing
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import declared_clients, drive, saved_cluster, slowness
 from tests.cluster.database_load import GatewayClient, tls_context, to_base64

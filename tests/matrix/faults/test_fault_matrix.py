@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab.model import Lab, Shape
+from etcdctl_remote.features.lab.model import Lab, Shape
 from tests.cluster import drive, matrix
 from tests.cluster.matrix_faults import Fault, clean_up
 from tests.cluster.matrix_tasks import VERSION, Task, list_only_base

@@ -11,7 +11,7 @@ import shutil
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, declared_clients, drive, folders, saved_cluster
 from tests.cluster.folders import assert_refused, run_with_confirm

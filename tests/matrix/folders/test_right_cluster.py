@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import declared_clients, drive, folders, saved_cluster
 from tests.cluster.folders import assert_refused, run_with_confirm

@@ -14,10 +14,10 @@ import pyrage
 import pytest
 import yaml
 
-from etcdctl_remote.lab import access
-from etcdctl_remote.lab import nodes as labs
-from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab import access
+from etcdctl_remote.features.lab import nodes as labs
+from etcdctl_remote.features.lab.hosts import execute, write
+from etcdctl_remote.features.lab.model import each
 from tests.cluster import (
     applications,
     control_plane,

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.lab.access import give_password
-from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.model import Lab, LabNode, each
+from etcdctl_remote.features.lab.access import give_password
+from etcdctl_remote.features.lab.hosts import execute, write
+from etcdctl_remote.features.lab.model import Lab, LabNode, each
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.values.secret import Secret

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.model import Lab, LabNode, each
+from etcdctl_remote.features.lab.hosts import execute, write
+from etcdctl_remote.features.lab.model import Lab, LabNode, each
 from tests import exit_codes
 from tests.cluster import drive, saved_cluster
 from tests.lab.fixture_types import NEWEST

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab.access import give_password
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, LabNode, each
+from etcdctl_remote.features.lab.access import give_password
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, LabNode, each
 from tests import exit_codes
 from tests.cluster import drive, saved_cluster, terminal
 from tests.lab import variants

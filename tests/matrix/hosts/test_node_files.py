@@ -17,8 +17,8 @@ import pytest
 
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import CommandFailed
-from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.model import Lab, LabNode, each
+from etcdctl_remote.features.lab.hosts import execute, write
+from etcdctl_remote.features.lab.model import Lab, LabNode, each
 from etcdctl_remote.plan.steps.data import SetAside
 from etcdctl_remote.plan.steps.restore import PREPARED
 from etcdctl_remote.remote.fleet import Fleet

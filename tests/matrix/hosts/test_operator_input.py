@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.plan.journal_entries import journal_path
 from tests import exit_codes
 from tests.cluster import drive

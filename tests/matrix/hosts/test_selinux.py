@@ -9,8 +9,8 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 from tests import exit_codes
 from tests.cluster import compatibility, drive
 from tests.cluster.status_queries import DATA, status_advice, wait_until

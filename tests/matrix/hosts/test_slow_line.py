@@ -15,9 +15,9 @@ import pytest
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.rollout.verify import paths_to_observe
 from etcdctl_remote.engine.session.task_policy import read_policy
-from etcdctl_remote.lab import releases
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab import releases
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab
 from etcdctl_remote.observed.state import AllLinks
 from etcdctl_remote.plan.steps import snapshot
 from etcdctl_remote.tasks.runner.open_session import open_session

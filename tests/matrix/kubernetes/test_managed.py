@@ -12,7 +12,7 @@ from itertools import cycle, islice
 
 import pytest
 
-from etcdctl_remote.lab import nodes as labs
+from etcdctl_remote.features.lab import nodes as labs
 from tests import exit_codes
 from tests.cluster import drive
 from tests.cluster.control_plane import ControlPlane

@@ -16,9 +16,9 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import Failed, Refused, UsageError
-from etcdctl_remote.lab import access, image, nodes
-from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.machine import sh
+from etcdctl_remote.features.lab import access, image, nodes
+from etcdctl_remote.features.lab.hosts import execute, write
+from etcdctl_remote.features.lab.machine import sh
 from etcdctl_remote.local.background import in_parallel
 from tests.lab import faults, owners, variants
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab import nodes
+from etcdctl_remote.features.lab import nodes
 from tests.cluster.drive import PROGRAM, ROOT
 from tests.lab import owners
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab import releases
+from etcdctl_remote.features.lab import releases
 
 
 @pytest.mark.cluster

@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, LabNode, Shape
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, LabNode, Shape
 from tests import exit_codes
 from tests.cluster import database_load, drive, follow_advice, full_database, invariants
 from tests.lab import faults

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, LabNode
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, LabNode
 from tests import exit_codes
 from tests.cluster import drive, invariants
 from tests.lab.fixture_types import LabFactory

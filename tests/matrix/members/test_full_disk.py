@@ -10,7 +10,7 @@ from contextlib import closing
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.plan.journal_entries import journal_path
 from tests import exit_codes
 from tests.cluster import drive

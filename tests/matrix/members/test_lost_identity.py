@@ -12,7 +12,7 @@ import time
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import drive
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 from tests.cluster.matrix_tasks import add_to_inventory, list_only_base

@@ -21,9 +21,9 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 
-from etcdctl_remote.lab import nodes as labs
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, LabNode
+from etcdctl_remote.features.lab import nodes as labs
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, LabNode
 from tests import exit_codes
 from tests.cluster import clients, drive, invariants
 from tests.cluster.client_access import members_accept

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Shape
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Shape
 from tests.cluster import drive, follow_advice, invariants
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 from tests.lab.fixture_types import NEWEST

@@ -9,8 +9,8 @@ import time
 from contextlib import contextmanager
 from dataclasses import replace
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 from tests.cluster import attached, preinstalled
 from tests.waiting import until
 

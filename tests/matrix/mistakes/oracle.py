@@ -7,8 +7,8 @@ import re
 import time
 from dataclasses import dataclass, field
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 
 from .setups import CA, PKI, key_of
 

@@ -20,7 +20,7 @@ from cryptography.hazmat.primitives.serialization import (
     load_pem_private_key,
 )
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.plan.journal_entries import journal_path
 from tests.cluster import adopting, attached, drive, follow_advice
 from tests.lab.fixture_types import NEWEST

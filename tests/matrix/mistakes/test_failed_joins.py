@@ -6,8 +6,8 @@ import re
 
 import pytest
 
-from etcdctl_remote.lab import releases
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab import releases
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, attached, drive, follow_advice
 from tests.matrix.mistakes import oracle

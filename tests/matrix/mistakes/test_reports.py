@@ -14,7 +14,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, attached, drive, slowness
 from tests.cluster.follow_advice import run_and_confirm

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.lab import releases
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab import releases
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, attached, drive
 from tests.lab.fixture_types import NEWEST

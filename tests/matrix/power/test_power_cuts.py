@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from etcdctl_remote.lab.machine import arch
+from etcdctl_remote.features.lab.machine import arch
 from tests.cluster import drive
 from tests.lab.fixture_types import NEWEST
 from tests.lab.virtual_machine import VirtualMachine

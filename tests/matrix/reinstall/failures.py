@@ -10,8 +10,8 @@ from pathlib import Path
 
 import yaml
 
-from etcdctl_remote.lab import releases
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab import releases
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import attached, drive
 from tests.cluster.follow_advice import next_command

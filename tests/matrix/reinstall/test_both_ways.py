@@ -11,8 +11,8 @@ from itertools import cycle
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 from tests.cluster import adopting, attached, debian_packages, drive
 from tests.matrix.mistakes import oracle
 

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.lab import access
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab import access
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 from tests import exit_codes
 from tests.cluster import attached, drive, terminal
 from tests.lab.fixture_types import NEWEST

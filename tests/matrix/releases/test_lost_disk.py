@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import drive, follow_advice, invariants
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 

@@ -9,7 +9,7 @@ from contextlib import closing
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import attached, declared_clients, drive, invariants
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab
-from etcdctl_remote.lab.releases import BUILT_WITH_GO
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab
+from etcdctl_remote.features.lab.releases import BUILT_WITH_GO
 from tests.cluster import drive, invariants
 from tests.lab.fixture_types import Release
 

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, LabNode
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, LabNode
 from tests import exit_codes
 from tests.cluster import clients, drive, invariants
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT

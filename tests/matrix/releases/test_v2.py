@@ -11,7 +11,7 @@ import json
 import pyrage
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import drive, invariants, secrets
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 

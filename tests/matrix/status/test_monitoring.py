@@ -11,7 +11,7 @@ from functools import partial
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import waiting
 from tests.cluster import drive, prometheus
 

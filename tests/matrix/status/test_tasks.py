@@ -15,8 +15,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab
 from etcdctl_remote.plan.journal import operator
 from etcdctl_remote.plan.journal_entries import journal_path
 from tests import exit_codes

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import declared_clients, drive
 from tests.cluster.screen import screen
 from tests.lab import faults

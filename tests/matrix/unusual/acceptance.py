@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, attached, drive
 from tests.lab.fixture_types import NEWEST

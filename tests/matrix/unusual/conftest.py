@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 from tests.matrix.mistakes.hand_made import hand_made
 
 # The engine mounts /etc/hosts, so it can only be overwritten. Its own rules in the table `nat` must stay.

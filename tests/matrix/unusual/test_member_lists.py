@@ -10,8 +10,8 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab.hosts import execute, write
+from etcdctl_remote.features.lab.model import each
 from tests import exit_codes
 from tests.cluster import adopting, attached, drive, preinstalled, saved_cluster
 from tests.matrix.mistakes import oracle

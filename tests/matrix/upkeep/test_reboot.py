@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import each
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 from etcdctl_remote.plan.journal_entries import journal_path
 from tests import exit_codes
 from tests.cluster import clients, drive, saved_cluster

@@ -16,10 +16,10 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab import nodes as labs
-from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, each
-from etcdctl_remote.lab.releases import BUILT_WITH_GO, FOR_TESTS
+from etcdctl_remote.features.lab import nodes as labs
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import Lab, each
+from etcdctl_remote.features.lab.releases import BUILT_WITH_GO, FOR_TESTS
 from tests import exit_codes
 from tests.cluster import database_load, drive, full_database, invariants
 from tests.cluster.database_load import GatewayClient

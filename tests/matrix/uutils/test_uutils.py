@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab import engine, image
-from etcdctl_remote.lab.access import give_password
-from etcdctl_remote.lab.hosts import CAPABILITIES, execute
+from etcdctl_remote.features.lab import engine, image
+from etcdctl_remote.features.lab.access import give_password
+from etcdctl_remote.features.lab.hosts import CAPABILITIES, execute
 from tests.cluster import drive, terminal
 from tests.lives.run import live
 from tests.lives.script import Script

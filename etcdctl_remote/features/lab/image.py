@@ -13,7 +13,7 @@ from pathlib import Path
 
 from docker.errors import APIError, BuildError, ImageNotFound
 
-from ..errors import Failed, UsageError
+from ...errors import Failed, UsageError
 from .engine import connect
 from .machine import Say, debian_mirror, ensure_program, quiet, sh
 from .scripts import script

@@ -15,8 +15,8 @@ from pathlib import Path
 from docker.errors import APIError
 from docker.models.containers import Container
 
-from ..errors import Failed, Refused, UsageError
-from ..values.quantities import pluralize
+from ...errors import Failed, Refused, UsageError
+from ...values.quantities import pluralize
 from . import access, image
 from .engine import connect_if_running
 from .hosts import LABEL, STATE, await_boot, execute, remove_network, start_all

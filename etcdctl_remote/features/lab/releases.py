@@ -21,9 +21,9 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from ..desired.inventory.model import ReleaseSpec, Version
-from ..engine.releases.acquire import acquire
-from ..errors import Failed, Problem
+from ...desired.inventory.model import ReleaseSpec, Version
+from ...engine.releases.acquire import acquire
+from ...errors import Failed, Problem
 from .machine import Say, arch, debian_mirror, ensure_program, quiet, sh
 
 BUILT_WITH_GO = ("3.5.37", "3.6.18", "3.7.5")

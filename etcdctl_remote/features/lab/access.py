@@ -11,8 +11,8 @@ from pathlib import Path
 from cryptography.hazmat.primitives import serialization as ser
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
-from ..errors import Refused
-from ..local import disk, gitignore
+from ...errors import Refused
+from ...local import disk, gitignore
 from . import releases
 from .hosts import execute, write
 from .model import Lab, LabNode, each

@@ -11,7 +11,7 @@ import subprocess
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
-from ..errors import Failed
+from ...errors import Failed
 
 Say = Callable[[str], None]
 """Receives progress, one short line at a time."""

@@ -9,7 +9,7 @@ from typing import Literal, TypeVar
 
 from docker.models.containers import Container
 
-from ..local.background import in_parallel
+from ...local.background import in_parallel
 from .engine import connect
 
 T = TypeVar("T")

@@ -14,7 +14,7 @@ from docker import DockerClient
 from docker.errors import DockerException
 from requests.exceptions import RequestException
 
-from ..errors import Failed
+from ...errors import Failed
 from .machine import Say, ensure_program, quiet, sh
 
 LOG = Path("/var/log/etcdctl-remote-engine.log")

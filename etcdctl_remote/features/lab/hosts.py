@@ -21,7 +21,7 @@ from docker.errors import APIError, NotFound
 from docker.models.networks import Network
 from docker.types import IPAMConfig, IPAMPool, Ulimit
 
-from ..errors import Failed, TimedOut
+from ...errors import Failed, TimedOut
 from . import image
 from .engine import connect
 from .machine import max_open_files
