@@ -40,8 +40,8 @@ def members(context: Context, inventory: str = "", output: str = "text") -> None
 
     Example: `etcdctl-remote members`
     """
-    from ..console.views.members import members_document, members_table
-    from ..features.status.members import members as operation
+    from ..features.members.members import members as operation
+    from ..features.members.views import members_document, members_table
 
     report = look("members", operation, inventory, output)
     screen(output).result(members_table(report), members_document(report))

@@ -41,7 +41,9 @@ from .target import refuse_ambiguous
 def lacks_address(session: Session, name: str, address: str) -> bool:
     """Whether a host reports that it does not have an address."""
     about = "look for the address"
-    command = Command(scripts.load("observe/has_address"), (address,), about=about, writes=False, root=False)
+    command = Command(
+        scripts.load("members/observe/has_address"), (address,), about=about, writes=False, root=False
+    )
     return session.fleet.hosts[name].run(command).text.split() == ["absent"]
 
 
@@ -171,7 +173,11 @@ def read_source_addresses(session: Session, cluster: ClusterSpec) -> Mapping[str
         peer_addresses = tuple(node.bind_address for node in cluster.nodes if node.name != host.name)
         about = "find the source address of connections to peers"
         command = Command(
-            scripts.load("observe/source_addresses"), peer_addresses, about=about, writes=False, root=False
+            scripts.load("members/observe/source_addresses"),
+            peer_addresses,
+            about=about,
+            writes=False,
+            root=False,
         )
         new_names = node_profiles(cluster, cluster.node(host.name))[Kind.PEER].names
         addresses = set(host.run(command).text.split()) & _certified_names(generation, host.name)

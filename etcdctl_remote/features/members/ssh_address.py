@@ -43,7 +43,7 @@ def refuse_out_of_reach(session: Session, node: NodeSpec, old: str, new: str) ->
         refuse_other_machine(session.fleet.hosts[node.name], fleet.hosts[node.name], new)
 
 
-_BOOT = Command(scripts.load("observe/boot_id"), about="read the boot id", writes=False, root=False)
+_BOOT = Command(scripts.load("members/observe/boot_id"), about="read the boot id", writes=False, root=False)
 
 
 def refuse_other_machine(current: Host, reached: Host, address: str) -> None:

@@ -9,17 +9,7 @@ from pathlib import Path
 from etcdctl_remote.console.run import plans
 from etcdctl_remote.console.run.copies import copies_table
 from etcdctl_remote.console.terminal.style import plain
-from etcdctl_remote.console.views import (
-    alarms,
-    audit,
-    may,
-    members,
-    overview,
-    reports,
-    usage,
-    versions,
-    watch,
-)
+from etcdctl_remote.console.views import alarms, audit, may, overview, reports, usage, versions, watch
 from etcdctl_remote.console.views.health import health_table
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
@@ -44,9 +34,10 @@ from etcdctl_remote.features.diagnose import views as diagnosis
 from etcdctl_remote.features.diagnose.diagnose import Findings
 from etcdctl_remote.features.diagnose.evidence import Evidence
 from etcdctl_remote.features.diagnose.timeline import Moment
+from etcdctl_remote.features.members import views as members
+from etcdctl_remote.features.members.members import MemberRow, Members
 from etcdctl_remote.features.status.alarms import Alarms
 from etcdctl_remote.features.status.may import GateAnswer
-from etcdctl_remote.features.status.members import MemberRow, Members
 from etcdctl_remote.features.status.overview import Summary
 from etcdctl_remote.features.status.usage import Share, Usage, tree
 from etcdctl_remote.features.status.versions import NodeVersion, Versions

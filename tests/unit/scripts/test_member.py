@@ -139,6 +139,6 @@ def test_only_small_regular_files_are_read(host: Programs, tmp_path: Path) -> No
     assert outcome == (0, "small|YWJj\n", "")
 
 
-@runs("observe/boot_id")
+@runs("members/observe/boot_id")
 def test_boot_id_is_read_from_the_kernel(host: Programs) -> None:
-    assert host.run("observe/boot_id").stdout == Path("/proc/sys/kernel/random/boot_id").read_text()
+    assert host.run("members/observe/boot_id").stdout == Path("/proc/sys/kernel/random/boot_id").read_text()

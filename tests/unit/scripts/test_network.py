@@ -17,17 +17,24 @@ from .programs import Programs
 LIFETIME_SECONDS = 600  # after which a script ends by itself
 
 
-@runs("observe/has_address")
+@runs("members/observe/has_address")
 def test_address_missing_from_the_host_is_reported_as_absent(host: Programs) -> None:
     host.add("ip", '[ "$5" != 10.0.0.1 ] || echo "2: eth0 inet 10.0.0.1/24"')  # the host has only 10.0.0.1
-    assert [host.run("observe/has_address", at).stdout for at in ("10.0.0.1", "10.0.0.2")] == ["", "absent\n"]
+    assert [host.run("members/observe/has_address", at).stdout for at in ("10.0.0.1", "10.0.0.2")] == [
+        "",
+        "absent\n",
+    ]
 
 
-@runs("observe/source_addresses")
+@runs("members/observe/source_addresses")
 def test_source_address_is_printed_for_each_peer(host: Programs) -> None:
     # `ip -o route get PEER`: the source is the address .1 of the peer's network.
     host.add("ip", 'echo "$4 dev eth0 src ${4%.*}.1 uid 0"')
-    assert host.run("observe/source_addresses", "10.0.0.2", "10.1.0.2") == (0, "10.0.0.1\n10.1.0.1\n", "")
+    assert host.run("members/observe/source_addresses", "10.0.0.2", "10.1.0.2") == (
+        0,
+        "10.0.0.1\n10.1.0.1\n",
+        "",
+    )
 
 
 @runs("preflight/resolve")

@@ -23,9 +23,9 @@ from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.features.deploy import destroy
 from etcdctl_remote.features.deploy.deploy import deploy
+from etcdctl_remote.features.members.members import members
 from etcdctl_remote.features.members.remove import remove_node
 from etcdctl_remote.features.members.replace import replace_node
-from etcdctl_remote.features.status.members import members
 from etcdctl_remote.features.status.status import status
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan

@@ -16,8 +16,8 @@ from etcdctl_remote.engine.rollout import planner
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.errors import Refused
+from etcdctl_remote.features.members.members import _rows
 from etcdctl_remote.features.members.target import find
-from etcdctl_remote.features.status.members import _rows
 from etcdctl_remote.features.status.status import status
 from etcdctl_remote.observed.state import ClusterState
 from tests.simulation.builders import desired_cluster

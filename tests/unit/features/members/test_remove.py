@@ -21,7 +21,7 @@ from etcdctl_remote.engine.rollout import planner
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.features.members import move_leader, promote
-from etcdctl_remote.features.status.members import _rows
+from etcdctl_remote.features.members.members import _rows
 from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.pki.store import Store

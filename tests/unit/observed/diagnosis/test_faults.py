@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdctl_remote.features.status.members import _rows
+from etcdctl_remote.features.members.members import _rows
 from etcdctl_remote.observed.diagnosis.faults import Fault, diagnose
 from etcdctl_remote.observed.report import status
 from tests.simulation.builders import desired_cluster

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from ...features.status.members import MemberRow, Members
+from ...console.terminal.tables import Cell, Table
 from ...values.codes import code_of
-from ..terminal.tables import Cell, Table
+from .members import MemberRow, Members
 
 HEADINGS = ("NODE", "MEMBER ID", "NAME", "ROLE", "PEER URL", "WHAT TO DO")
 _STYLES = {

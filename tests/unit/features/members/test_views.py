@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 
 from etcdctl_remote.console.terminal.style import plain
-from etcdctl_remote.console.views.members import members_document, members_table
-from etcdctl_remote.features.status.members import MemberRow, Members
+from etcdctl_remote.features.members.members import MemberRow, Members
+from etcdctl_remote.features.members.views import members_document, members_table
 
 
 def test_the_table_rewords_a_role_that_json_keeps() -> None:
