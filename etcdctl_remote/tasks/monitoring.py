@@ -24,7 +24,7 @@ def monitoring(context: Context, out: str = "", inventory: str = "", output: str
     Example: `etcdctl-remote monitoring --out monitoring`
     """
     from ..desired.inventory.reader import load
-    from ..features.status.monitoring import write
+    from ..features.monitoring.monitoring import write
     from .runner.open_session import fill_in_addresses
 
     if not out:

@@ -11,8 +11,8 @@ from ...desired.client_config import TlsFiles
 from ...desired.host.build_host_spec import generation
 from ...desired.host.spec import FileSpec
 from ...desired.inventory.model import ClientSpec, ClusterSpec
-from ...desired.monitoring import files as monitoring
 from ...values.secret import Login, Secret
+from ..monitoring import files as monitoring
 
 CURRENT = "current"
 LOADED = "loaded"

@@ -11,8 +11,8 @@ import re
 import pytest
 import yaml
 
-from etcdctl_remote.desired.monitoring.alerts import ALERTS
-from etcdctl_remote.features.status.monitoring import write
+from etcdctl_remote.features.monitoring.alerts import ALERTS
+from etcdctl_remote.features.monitoring.monitoring import write
 from tests.cluster.prometheus import promtool
 from tests.unit.desired.inventories import parse_inventory
 

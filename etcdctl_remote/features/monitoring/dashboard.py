@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 from typing import NamedTuple
 
-from ..inventory.model import ClusterSpec
+from ...desired.inventory.model import ClusterSpec
 from .alerts import FSYNC, QUOTA_USED, ROUND_TRIP, for_cluster, job, quantile
 
 COLUMNS = 3

@@ -7,8 +7,8 @@ from pathlib import Path
 
 from ...desired.client_config import TlsFiles, metrics_url
 from ...desired.inventory.model import ClusterSpec, url
-from ...desired.monitoring.files import CONFIG, files, header
 from ...errors import Refused, UsageError
+from .files import CONFIG, files, header
 
 CERTIFICATE = TlsFiles("ca.crt", "prometheus.crt", "prometheus.key")
 """The files that `certs.issue --kind prometheus` writes. Prometheus looks for them beside its configuration."""

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from typing import Literal, NamedTuple
 
-from ..inventory.model import ClusterSpec
+from ...desired.inventory.model import ClusterSpec
 
 
 class Alert(NamedTuple):

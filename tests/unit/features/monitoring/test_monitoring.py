@@ -7,9 +7,9 @@ import json
 import pytest
 import yaml
 
-from etcdctl_remote.desired.monitoring.alerts import ALERTS
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.features.status.monitoring import write
+from etcdctl_remote.features.monitoring.alerts import ALERTS
+from etcdctl_remote.features.monitoring.monitoring import write
 from etcdctl_remote.tasks import namespace
 from tests.unit.desired.inventories import parse_inventory
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 
-from .. import client_config
-from ..client_config import TlsFiles, metrics_url
-from ..inventory.model import ClusterSpec
+from ...desired import client_config
+from ...desired.client_config import TlsFiles, metrics_url
+from ...desired.inventory.model import ClusterSpec
 from .alerts import rules
 from .dashboard import dashboard
 
