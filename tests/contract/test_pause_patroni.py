@@ -16,9 +16,9 @@ from etcdctl_remote.etcd.files.revisions import Revisions
 from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.features.patroni import old_keys
 from etcdctl_remote.features.patroni.rebuild_pause import Pause
+from etcdctl_remote.features.patroni.steps import EditSnapshot
 from etcdctl_remote.observed.data.keys import KeyValue
 from etcdctl_remote.plan.step import ignore_progress
-from etcdctl_remote.plan.steps.edit_snapshot import EditSnapshot
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
@@ -58,7 +58,7 @@ def save_snapshot(release, folder, pairs=SNAPSHOT_KEYS):
     return folder / "old.db"
 
 
-@runs("restore/edit", "restore/edit.owner")
+@runs("patroni/edit", "patroni/edit.owner")
 @pytest.mark.parametrize("version", FOR_TESTS)
 def test_the_copy_has_patroni_paused_and_without_a_leader(version, programs, tmp_path):
     release = programs(version)

@@ -140,7 +140,7 @@ class SiteHost(NamedHost):
             "record/read": self._read_record,
             "record/write": lambda *arguments: self._write_record(stdin, *arguments),
             "clients/observe": self._client_files,
-            "clients/patroni": lambda: "patroni 4.1.3",
+            "patroni/patroni": lambda: "patroni 4.1.3",
             "backups/list": self._schedule,
             "etcdctl/hash": lambda *_: '[{"HashKV": {"header": {"revision": 1}, "hash": 1}}]',
             **dict.fromkeys(SCRIPTS_WITHOUT_OUTPUT, lambda *_: ""),

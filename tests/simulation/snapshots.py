@@ -11,11 +11,11 @@ from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.etcd.files.wal import HardState, Tail
 from etcdctl_remote.features.backups.steps.recover import SnapshotFromData
 from etcdctl_remote.features.backups.surviving_logs import FIRST_FILE, RESTORED_TERM, Survivor
+from etcdctl_remote.features.patroni.steps import EditSnapshot
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.plan.step import Step
 from etcdctl_remote.plan.steps.data import ASIDE
-from etcdctl_remote.plan.steps.edit_snapshot import EditSnapshot
 from etcdctl_remote.plan.steps.restore import IDENTITY as IDENTITY_COPY
 from etcdctl_remote.plan.steps.restore import RAISE, PrepareData, PutBack, SwapData
 from tests.simulation.cluster import ClusterWorld

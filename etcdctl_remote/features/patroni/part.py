@@ -6,12 +6,12 @@ from ...engine.change import ChangeRun, Part
 from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed, Problem
 from ...plan.step import Plan, Stage
-from ...plan.steps.edit_snapshot import EditSnapshot
 from ...plan.steps.restore import replaces_data
 from ...plan.traits import GivesUpHost
 from ..auth.steps import ChangeAuth
 from .outage_pause import PlannedOutage
 from .resume import MAY_BE_PAUSED, resume, resume_led, with_resume_notes
+from .steps import EditSnapshot
 
 
 class PatroniPart(Part):

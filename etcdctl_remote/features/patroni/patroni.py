@@ -122,7 +122,7 @@ def read_versions(session: Session) -> dict[str, Version | None]:
 
 
 def read_version(host: Host) -> Version | None:
-    command = Command(scripts.load("clients/patroni"), about="read Patroni's version", writes=False)
+    command = Command(scripts.load("patroni/patroni"), about="read Patroni's version", writes=False)
     match = re.search(r"patroni ([0-9]{1,4}\.[0-9]{1,4}\.[0-9]{1,4})", host.run(command).text)
     return Version.parse(match[1]) if match else None
 

@@ -20,11 +20,11 @@ from ...engine.session.session import Session
 from ...local.spool import refuse_full
 from ...observed.clients.patroni import CONFIG, LASTING, LEADER, SYNC, PatroniScope, Scopes, selection
 from ...plan.step import LossNote
-from ...plan.steps.edit_snapshot import request
 from ...values import untrusted
 from . import old_keys, patroni
 from .old_keys import OldKeys
 from .record import PauseRecord, config_key, paused_by_us
+from .steps import request
 
 
 @dataclass(frozen=True)

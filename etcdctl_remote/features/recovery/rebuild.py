@@ -33,7 +33,6 @@ from ...plan import conditions
 from ...plan.permit import permit_for_steps
 from ...plan.step import Gate, LossNote, Plan, Stage, Step
 from ...plan.steps.data import ASIDE
-from ...plan.steps.edit_snapshot import EditSnapshot
 from ...plan.steps.node import Remove
 from ...plan.steps.restore import PREPARED, Places, PrepareData, SwapData
 from ...values.secret import Login
@@ -43,6 +42,7 @@ from ..backups.surviving_logs import Survivor, plan_snapshot, version_on
 from ..deploy.start_stop import DEADLINE
 from ..patroni.old_keys import OldKeys
 from ..patroni.rebuild_pause import Pause
+from ..patroni.steps import EditSnapshot
 from . import other_members, revisions
 from .release import version_notes
 from .verify_members import verify_members

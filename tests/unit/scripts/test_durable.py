@@ -41,7 +41,7 @@ NOTHING_TO_KEEP = {
     "lib/temporary_etcd",
     "lib/temporary_root",
     "preflight/fsync.owner",
-    "restore/edit.owner",
+    "patroni/edit.owner",
     "backups/restore/revive.owner",
     "backups/salvage/replay",
     "backups/salvage/send_files.owner",

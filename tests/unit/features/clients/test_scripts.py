@@ -234,13 +234,13 @@ def test_a_reload_is_recorded_only_once_the_client_is_ready(host, tmp_path, relo
     assert (host.calls, str(link.readlink())) == (calls, "old" if code else "new")
 
 
-@runs("clients/patroni")
+@runs("patroni/patroni")
 def test_patroni_is_asked_for_its_version_without_roots_rights(host):
     host.add("sed")  # a Patroni that runs on this machine is not found
     host.add("patroni", "echo patroni 4.0.7")
     # This fake skips its options, and runs the command after `--`. 65534 is `nobody`.
     host.add("setpriv", 'while [ "$1" != -- ]; do shift; done; shift; exec "$@"')
-    assert host.run("clients/patroni")[:2] == (0, "patroni 4.0.7\n")
+    assert host.run("patroni/patroni")[:2] == (0, "patroni 4.0.7\n")
     assert any(call.startswith("setpriv --reuid=65534") for call in host.calls) == (os.geteuid() == 0)
 
 

@@ -12,7 +12,7 @@ import pytest
 from etcdctl_remote.features.patroni.old_keys import OldKeys
 from etcdctl_remote.features.patroni.rebuild_pause import Pause
 from etcdctl_remote.features.patroni.record import RECORD
-from etcdctl_remote.plan.steps.edit_snapshot import request
+from etcdctl_remote.features.patroni.steps import request
 from tests.unit.features.patroni.patroni_keys import PREFIX, member, scopes
 
 BOTH = {"a": member("primary"), "b": member()}  # a primary and a replica

@@ -13,4 +13,4 @@
 [ -d "$1" ] || directory "$1" 700 "$2:$2" || exit 1
 hand_over "$1" || exit 1
 data_user=$2
-as_data_owner "$1" "$(cat restore/edit.owner.sh)" "$@"
+as_data_owner "$1" "$(cat patroni/edit.owner.sh)" "$@"

@@ -1,6 +1,6 @@
 #!/bin/sh
-# The owner's part of `restore/edit.sh`. An alarm in the snapshot would reject the writes, so it is cleared.
-# Arguments: those of `restore/edit.sh`.
+# The owner's part of `patroni/scripts/edit.sh`. An alarm in the snapshot would reject the writes, so it is cleared.
+# Arguments: those of `patroni/scripts/edit.sh`.
 # Writes: etcdctl-remote.restored.new, removed at the end.
 
 . lib/piped.sh

@@ -10,11 +10,11 @@ from pathlib import Path
 
 from ... import scripts
 from ...pki.temporary_root import temporary_root
+from ...plan.step import Progress, adding_up
+from ...plan.steps.restore import MARGIN, restore_timeout
+from ...plan.steps.snapshot import receive_snapshot
 from ...remote.host import Command, Host
 from ...values.secret import Login
-from ..step import Progress, adding_up
-from .restore import MARGIN, restore_timeout
-from .snapshot import receive_snapshot
 
 
 def request(verb: str, *words: bytes) -> str:
@@ -55,7 +55,7 @@ class EditSnapshot:
         needed_kib = (2 * size + MARGIN) // 1024
         values = (self.data, self.user, self.tool, temporary_root(), str(needed_kib))
         command = Command(
-            scripts.load("restore/edit"), values, about=self.title, timeout=restore_timeout(size)
+            scripts.load("patroni/edit"), values, about=self.title, timeout=restore_timeout(size)
         )
         with tempfile.TemporaryFile(dir=self.into.parent) as payload, self.snapshot.open("rb") as snapshot:
             # The script reads a line `USER PASSWORD` (or an empty one), the requests, an empty line, and the snapshot.
