@@ -24,8 +24,8 @@ if TYPE_CHECKING:
     from ..engine.session.session import Session
     from ..features.backups.fetch_from_host import ChosenBackup
     from ..features.backups.latest_doubts import BackupUse
+    from ..features.recovery.kubernetes.places import NamespaceKeys
     from ..observed.data.keys import Selection
-    from ..observed.kubernetes.places import NamespaceKeys
     from ..plan.step import Plan
 
 
@@ -150,7 +150,7 @@ def _selection(prefixes: list[str], keys: list[str]) -> Selection:
 
 
 def _namespace_keys(name: str) -> NamespaceKeys:
-    from ..observed.kubernetes.places import NAMESPACE_NAME, NamespaceKeys
+    from ..features.recovery.kubernetes.places import NAMESPACE_NAME, NamespaceKeys
 
     if not NAMESPACE_NAME.fullmatch(name):
         raise UsageError(
@@ -351,8 +351,8 @@ def salvage(
             "salvage needs --from and --out", "give a copy of the data directory, and a name for the snapshot"
         )
     from ..console.run.transfer_progress import transfer_progress
-    from ..console.views.salvage import salvage_document, salvage_text
     from ..features.recovery.salvage_copy import CopyRequest, salvage_copy
+    from ..features.recovery.views import salvage_document, salvage_text
 
     request = CopyRequest(
         source=Path(from_).expanduser(),

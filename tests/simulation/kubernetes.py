@@ -27,9 +27,9 @@ from etcdctl_remote.features.backups.salvage.bbolt_writer import write_database
 from etcdctl_remote.features.backups.stored.listing import store_manifest
 from etcdctl_remote.features.backups.stored.raw_database import append_checksum
 from etcdctl_remote.features.recovery.key_source import KeyRequest
+from etcdctl_remote.features.recovery.kubernetes.places import NamespaceKeys
 from etcdctl_remote.features.recovery.restore_keys import restore_keys
 from etcdctl_remote.observed.data.keys import Selection, to_base64
-from etcdctl_remote.observed.kubernetes.places import NamespaceKeys
 from etcdctl_remote.plan.step import ignore_progress
 from etcdctl_remote.plan.steps.keys import WriteKeys
 from tests.simulation.cluster import ClusterWorld, Crash

@@ -7,9 +7,6 @@ from dataclasses import dataclass, replace
 
 from ...errors import UsageError
 from ...observed.data.keys import Keys, KeyValue, Selection
-from ...observed.kubernetes.live import LiveObjects
-from ...observed.kubernetes.objects import Objects
-from ...observed.kubernetes.places import NamespaceKeys
 from ...plan.step import Fact, Plan, Stage, Step
 from ...plan.steps.keys import WriteKeys
 from ...values import untrusted
@@ -18,7 +15,10 @@ from ...values.quantities import pluralize
 from ..backups.fetch import FetchedBackup
 from .key_source import KeyRequest, has_same_value
 from .kubernetes import order
+from .kubernetes.live import LiveObjects
 from .kubernetes.naming import join_limited
+from .kubernetes.objects import Objects
+from .kubernetes.places import NamespaceKeys
 from .kubernetes.review import NamespaceReview, review_keys
 
 MAX_KEYS_SHOWN = 100

@@ -15,13 +15,13 @@ from ...etcd.api.gateway import ERRORS, MemberApi
 from ...etcd.files.revisions import Revisions
 from ...observed.data import keys
 from ...observed.data.keys import Keys, KeyValue, Selection
-from ...observed.kubernetes.live import LiveObjects
-from ...observed.kubernetes.objects import Objects, read_objects
-from ...observed.kubernetes.places import NAMESPACE_FOLDERS, ROOTS, NamespaceKeys, place_of
 from ...values import untrusted
 from ...values.quantities import size
 from ..auth import admin
 from ..backups.fetch import FetchedBackup
+from .kubernetes.live import LiveObjects
+from .kubernetes.objects import Objects, read_objects
+from .kubernetes.places import NAMESPACE_FOLDERS, ROOTS, NamespaceKeys, place_of
 
 MAX_MEMORY_BYTES = 256 << 20
 """Bytes of memory for the keys of one run."""

@@ -9,7 +9,6 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
-from ...backups.other_keys import OtherKeys, other_keys, read_digests
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
@@ -26,6 +25,7 @@ from ..backups.stored.manifest import name_of
 from ..backups.stored.seal import SUFFIX as SEALED
 from ..backups.surviving_logs import Survivor
 from ..compare.differences import History, differences
+from .other_keys import OtherKeys, other_keys, read_digests
 
 LONGEST_PREFIX = 60  # in bytes; the advised command cuts a longer one, and so selects more keys
 

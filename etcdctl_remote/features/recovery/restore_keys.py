@@ -28,7 +28,6 @@ from ...observed.clients import patroni
 from ...observed.clients.patroni import Scopes
 from ...observed.data.keys import Keys, Selection
 from ...observed.data.quota import advise_raising, running_quota
-from ...observed.kubernetes.places import NamespaceKeys
 from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...plan.steps.keys import WriteKeys, WriteResults
@@ -40,6 +39,7 @@ from .backup_checks import refuse_other_cluster
 from .key_plan import KeyPlanner, keys_written_by, list_keys
 from .key_source import FormerKeys, KeyReader, KeyRequest, bytes_needed, digests, has_same_value, read_former
 from .kubernetes.naming import Naming
+from .kubernetes.places import NamespaceKeys
 from .kubernetes.second_look import WAIT, ExcusedNote, SecondLook
 from .kubernetes.source_checks import ObjectOrigin, check_same_cluster, find_origin, require_namespace
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from ....observed.kubernetes import places
-from ....observed.kubernetes.objects import KubeObject
+from . import places
+from .objects import KubeObject
 
 _SHORT_LIVED = (b"events", b"leases")
 _DISPOSABLE = (places.PODS, b"endpointslices")

@@ -10,13 +10,13 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
-from ....observed.kubernetes import places
-from ....observed.kubernetes.live import LiveObjects
-from ....observed.kubernetes.objects import KubeObject, Objects
 from ....plan.step import LossNote, Plan
 from ....values import untrusted
 from ....values.dangers import Circumstance, Danger
+from . import places
+from .live import LiveObjects
 from .naming import Naming, by_kind
+from .objects import KubeObject, Objects
 from .obstacles import after_writes
 
 MAX_WARNINGS = 20

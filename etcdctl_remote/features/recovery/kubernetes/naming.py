@@ -7,8 +7,8 @@ from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from ....observed.kubernetes.objects import KubeObject
 from ....values import untrusted
+from .objects import KubeObject
 
 MAX_NAMES = 100
 """The most objects that a message names."""

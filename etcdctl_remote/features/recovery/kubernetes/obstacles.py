@@ -9,12 +9,12 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
-from ....observed.kubernetes import places
-from ....observed.kubernetes.live import LiveObjects
-from ....observed.kubernetes.objects import KubeObject, Objects, OwnerIndex
 from ....values import untrusted
 from ....values.quantities import join_words
+from . import places
+from .live import LiveObjects
 from .naming import Naming, by_kind, join_limited
+from .objects import KubeObject, Objects, OwnerIndex
 
 MAX_REPORT = 400
 """The most characters that are shown of a controller's message."""

@@ -22,9 +22,9 @@ from operator import itemgetter
 from typing import NamedTuple
 
 from ....observed.data.keys import Keys, KeyValue
-from ....observed.kubernetes import places
-from ....observed.kubernetes.objects import KubeObject, Objects, OwnerIndex
 from ....plan.steps.keys import Batch, WriteKeys, fits
+from . import places
+from .objects import KubeObject, Objects, OwnerIndex
 
 PAUSE = 2.0
 """Seconds between two waves, in which the garbage collector sees the first."""

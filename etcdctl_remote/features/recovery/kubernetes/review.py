@@ -11,18 +11,17 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
 from ....errors import Refused, mark_unchanged
-from ....observed.kubernetes import places
-from ....observed.kubernetes.live import LiveObjects
-from ....observed.kubernetes.objects import Objects
 from ....plan.step import Fact, LossNote, Plan
 from ....values import untrusted
 from ....values.codes import Coded
 from ....values.dangers import Circumstance, Danger
 from ....values.quantities import join_words, pluralize
 from ..key_source import KeyRequest
-from . import effects, obstacles
+from . import effects, obstacles, places
 from .controllers import is_left_to_controllers
+from .live import LiveObjects
 from .naming import Naming, by_kind
+from .objects import Objects
 from .obstacles import KubeObstacle
 from .second_look import ANNOUNCEMENT
 

@@ -18,14 +18,13 @@ from ....engine.session.progress import single_stage
 from ....engine.session.session import ConfirmedSession
 from ....errors import Failed
 from ....observed.data.keys import Keys
-from ....observed.kubernetes import places
-from ....observed.kubernetes.live import LiveObjects
-from ....observed.kubernetes.objects import KubeObject, Objects, OwnerIndex
 from ....plan.step import Fact, Plan, Stage
 from ....plan.steps.keys import SkipReason, WriteKeys, WriteResults
 from ....values.quantities import pluralize
-from . import controllers, obstacles, order
+from . import controllers, obstacles, order, places
+from .live import LiveObjects
 from .naming import Naming
+from .objects import KubeObject, Objects, OwnerIndex
 
 WAIT = 30.0
 """Seconds that the controllers get. The garbage collector needs as long to notice a new definition."""

@@ -13,9 +13,6 @@ from ....engine.session.session import Session
 from ....errors import Problem, Refused, UsageError, mark_unchanged
 from ....observed.data.copies import DataCopy, written_at
 from ....observed.data.keys import Selection
-from ....observed.kubernetes.live import LiveObjects
-from ....observed.kubernetes.objects import Objects, read_objects
-from ....observed.kubernetes.places import NAMESPACE_FOLDERS, NamespaceKeys
 from ....observed.state import ClusterState
 from ....plan.step import Plan
 from ....values import untrusted
@@ -24,6 +21,9 @@ from ....values.quantities import join_words, pluralize
 from ...backups.backup_copies import fetch_copy, list_backups
 from ...backups.fetch import FetchedBackup
 from ..key_source import ALL_NAMESPACES, FormerKeys, KeyReader, KeyRequest, keys_in_backup
+from .live import LiveObjects
+from .objects import Objects, read_objects
+from .places import NAMESPACE_FOLDERS, NamespaceKeys
 
 MAX_SIMILAR_NAMES = 5
 _SYSTEM = tuple(folder + b"kube-system" for folder in NAMESPACE_FOLDERS)

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from etcdctl_remote.features.recovery.kubernetes.places import NamespaceKeys
 from etcdctl_remote.features.recovery.restore_keys import describe_success
-from etcdctl_remote.observed.kubernetes.places import NamespaceKeys
 from tests.simulation.kube_values import Stored
 from tests.unit.features.recovery.kubernetes.namespaces import BASE, OUTSIDE
 

@@ -10,9 +10,9 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
+from etcdctl_remote.features.recovery.kubernetes.objects import read_objects
 from etcdctl_remote.features.recovery.kubernetes.order import waves
 from etcdctl_remote.observed.data.keys import KeyValue
-from etcdctl_remote.observed.kubernetes.objects import read_objects
 from etcdctl_remote.plan.steps.keys import KEYS, fits
 from tests.simulation.kube_values import Stored, claim_and_volume, definition, service
 from tests.unit.features.recovery.kubernetes.namespaces import BASE, SHOP, generated_objects

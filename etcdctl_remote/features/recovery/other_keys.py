@@ -7,7 +7,7 @@ from hashlib import sha256
 from os.path import commonprefix
 from pathlib import Path
 
-from ..etcd.files.revisions import Revisions
+from ...etcd.files.revisions import Revisions
 
 Digests = dict[bytes, bytes]
 """The digest of each key's value."""

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
-from ..data.keys import KeyValue, Selection
+from ....observed.data.keys import KeyValue, Selection
 from .objects import KubeObject, Objects, read_object
 from .places import ROOTS, KubePlace, place_of
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from hashlib import sha256
 from typing import NamedTuple
 
-from ..data.keys import KeyValue
+from ....observed.data.keys import KeyValue
 from . import places
 from .places import KubePlace, place_of
 from .stored_value import Fields, decode, encryption_key

@@ -5,8 +5,8 @@ from __future__ import annotations
 import shlex
 from pathlib import Path
 
-from ...features.backups.salvage.salvage import Salvaged
 from ...values import untrusted
+from ..backups.salvage.salvage import Salvaged
 
 
 def salvage_text(result: Salvaged, file: Path) -> str:

@@ -14,9 +14,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from etcdctl_remote.features.recovery.kubernetes.objects import read_object
+from etcdctl_remote.features.recovery.kubernetes.places import NamespaceKeys, place_of
 from etcdctl_remote.observed.data.keys import KeyValue
-from etcdctl_remote.observed.kubernetes.objects import read_object
-from etcdctl_remote.observed.kubernetes.places import NamespaceKeys, place_of
 from tests.simulation.kube_values import Stored, claim_and_volume, definition, service
 
 SAMPLES = [

@@ -10,7 +10,7 @@ import json
 import re
 from dataclasses import dataclass
 
-from ...etcd.api import protobuf
+from ....etcd.api import protobuf
 
 Field = tuple[int, str]
 
