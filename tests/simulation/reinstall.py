@@ -43,7 +43,7 @@ class OldInstallation:
     """Whether the owner of the data's directory cannot see its files."""
 
     def listing(self):
-        """Return what `scripts/adoption/other_data.sh` would print."""
+        """Return what `reinstall/scripts/other_data.sh` would print."""
         holds = "empty\ndb 4096\nlog 1" if self.data else "absent"
         mounts = f"disk.mount {self.unmounted}\n" if self.unmounted else ""
         return f"@@data\n{holds}\n@@unmounted\n{mounts}"
@@ -51,7 +51,7 @@ class OldInstallation:
 
 class ReinstallHost(SiteHost):
     def run(self, command, stdin=b"", *, check=True):
-        if command.script == scripts.load("adoption/other_data"):
+        if command.script == scripts.load("reinstall/other_data"):
             return command_result(self.world.old[self.name].listing())
         has_no_unit = command.script == scripts.load("observe/owner") and not self.machine.unit
         return command_result() if has_no_unit else super().run(command, stdin, check=check)

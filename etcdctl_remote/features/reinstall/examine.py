@@ -34,7 +34,9 @@ def examine_all(fleet: Fleet, others: Sequence[OtherEtcd]) -> list[ExaminedEtcd]
 def _examine(host: Host, other: OtherEtcd) -> MemberContents:
     """Copy and read a member's files. Root lists them first, because they are copied as their owner, who may not see all."""
     places = (other.etcd.data, other.etcd.flags.get("wal-dir", ""))  # the data directory, and the log's
-    look = Command(scripts.load("adoption/other_data"), places, "look at the other etcd's data", writes=False)
+    look = Command(
+        scripts.load("reinstall/other_data"), places, "look at the other etcd's data", writes=False
+    )
     sections = scripts.sections(host.run(look).text)
     if mounts := sections.get("unmounted"):
         path = untrusted.line(mounts[0].partition(" ")[2])  # a line is `UNIT PATH`

@@ -115,7 +115,7 @@ def test_retiring_a_unit_renames_its_files_except_those_of_a_package(host, tmp_p
     assert host.calls[0] == f"systemctl disable --quiet --now -- {old}"
 
 
-@runs("adoption/other_data")
+@runs("reinstall/other_data")
 def test_an_unmounted_disk_is_reported_even_if_etcd_has_begun_a_log_below_it(host, tmp_path):
     # Each directory's mount unit is named after its last part, and only disk.mount exists. It has failed.
     host.add("systemd-escape", 'echo "${4##*/}.mount"')
@@ -123,9 +123,9 @@ def test_an_unmounted_disk_is_reported_even_if_etcd_has_begun_a_log_below_it(hos
     data = tmp_path / "disk/etcd"
     (data / "member/wal").mkdir(parents=True)
     (data / "member/wal/1-1.wal").write_text("records")
-    code, out, _ = host.run("adoption/other_data", data, "")
+    code, out, _ = host.run("reinstall/other_data", data, "")
     assert (code, sections(out)["unmounted"]) == (0, [f"disk.mount {tmp_path}/disk"])
-    assert sections(host.run("adoption/other_data", tmp_path / "missing", "").stdout)["data"] == ["absent"]
+    assert sections(host.run("reinstall/other_data", tmp_path / "missing", "").stdout)["data"] == ["absent"]
 
 
 @runs("adoption/describe")
