@@ -30,9 +30,9 @@ def versions(context: Context, inventory: str = "", output: str = "text") -> Non
 
     Example: `etcdctl-remote versions`
     """
-    from ..console.views.versions import versions_document, versions_table
-    from ..features.status.versions import look_up_versions
-    from ..releases import newer_patches
+    from ..features.releases import newer_patches
+    from ..features.releases.versions import look_up_versions
+    from ..features.releases.views import versions_document, versions_table
 
     report, release = look(
         "versions", lambda session: (look_up_versions(session), session.cluster.release), inventory, output
@@ -61,10 +61,10 @@ def upgrade(context: Context, flags: ChangeFlags, to: str = "", pause: bool = Fa
 
     Example: `etcdctl-remote upgrade --to 3.6.18`
     """
-    from ..desired.etcd.upgrade_path import parse_upgrade_target
     from ..desired.inventory.reader import load
     from ..features.releases.upgrade import UpgradeRequest
     from ..features.releases.upgrade import upgrade as operation
+    from ..features.releases.upgrade_path import parse_upgrade_target
 
     if not to:
         raise UsageError(
@@ -90,7 +90,7 @@ def downgrade(context: Context, flags: ChangeFlags, to: str = "") -> None:
 
     Example: `etcdctl-remote downgrade --to 3.5`
     """
-    from ..desired.etcd.upgrade_path import parse_downgrade_target, parse_upgrade_target
+    from ..features.releases.upgrade_path import parse_downgrade_target, parse_upgrade_target
 
     if not to:
         raise UsageError("downgrade needs a version", "give --to X.Y, or --to X.Y.Z for an older patch")

@@ -20,9 +20,9 @@ import pytest
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.etcd.api.gateway import Gateway
+from etcdctl_remote.features.releases.steps.release import AddEntries, CheckV2Store
+from etcdctl_remote.features.releases.steps.v2_keys import RemoveV2Keys
 from etcdctl_remote.observed.data.v2_store import V2Api, read_files
-from etcdctl_remote.plan.steps.release import AddEntries, CheckV2Store
-from etcdctl_remote.plan.steps.v2_keys import RemoveV2Keys
 from tests.lab.fixture_types import Release
 from tests.ports import free_port
 from tests.shells import runs

@@ -19,17 +19,17 @@ from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.session.progress import StageReporter
 from etcdctl_remote.errors import CommandFailed, Refused
 from etcdctl_remote.features.backups.publish import SavedBackup, SnapshotFile, publish
-from etcdctl_remote.observed.member.member_state import Endpoint, Wire
-from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.pki.store import Store
-from etcdctl_remote.plan.step import Step
-from etcdctl_remote.plan.steps.release import (
+from etcdctl_remote.features.releases.steps.release import (
     AwaitSnapshot,
     CancelDowngrade,
     CheckV2Store,
     EnableDowngrade,
     RewriteMembers,
 )
+from etcdctl_remote.observed.member.member_state import Endpoint, Wire
+from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.pki.store import Store
+from etcdctl_remote.plan.step import Step
 from etcdctl_remote.plan.steps.trial_start import TrialStart
 from tests.simulation.builders import FAKE_ARCHIVE, blank_world
 from tests.simulation.cluster import ClusterWorld, run

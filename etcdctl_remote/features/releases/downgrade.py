@@ -17,7 +17,7 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
-from ...desired.etcd import advisories, upgrade_path
+from ...desired.etcd import advisories
 from ...desired.inventory.model import Version
 from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout.apply import acquire_all_archives
@@ -29,15 +29,15 @@ from ...observed.state import ClusterState
 from ...plan import conditions, version_conditions
 from ...plan.permit import risks
 from ...plan.step import LossNote, Plan, Stage
-from ...plan.steps.release import EnableDowngrade
 from ..clients import endpoint_change
-from . import release_change
+from . import release_change, upgrade_path
 from .auth_check import refuse_status_denied
 from .first_backup import prepare_backup
 from .inventory_version import record_version, refuse_unfit_inventory
 from .put_back import find_stranded, put_back_stranded
 from .release_change import ReleaseChange
 from .restarts import add_versions_to_errors, restart_members, verify
+from .steps.release import EnableDowngrade
 from .upgrade import UpgradeRequest, upgrade
 
 

@@ -20,12 +20,12 @@ from ...errors import Failed, Locked, Refused
 from ...observed.data.v2_store import SNAPSHOT_COUNT, V2Key
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
-from ...plan.steps.release import REMOVE_V2_ACCOUNTS, AddEntries, AwaitSnapshot
-from ...plan.steps.v2_keys import RemoveV2Keys, refuse_written
 from ...values.dangers import Circumstance, Danger
 from .inventory_version import record_v2_off
 from .release_change import RERUN, ReleaseChange, v2_checks
 from .restarts import observe_serving, restart_members
+from .steps.release import REMOVE_V2_ACCOUNTS, AddEntries, AwaitSnapshot
+from .steps.v2_keys import RemoveV2Keys, refuse_written
 from .v2_usage import V2Usage, format_keys, read_v2_files
 
 

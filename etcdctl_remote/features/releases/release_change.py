@@ -27,9 +27,9 @@ from ...pki.generation import Generation
 from ...plan import conditions, version_conditions
 from ...plan.quorum_gate import Risk
 from ...plan.step import Plan, Stage, Step
-from ...plan.steps.release import CheckV2Store
 from ..compare.refusals import refuse_different
 from .first_backup import FirstBackup
+from .steps.release import CheckV2Store
 
 RERUN = "run the same command again: it continues where it stopped"
 

@@ -21,7 +21,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
-from ...desired.etcd import advisories, upgrade_path, versions
+from ...desired.etcd import advisories, versions
 from ...desired.inventory.model import Version
 from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import membership
@@ -36,17 +36,17 @@ from ...observed.state import ClusterState
 from ...plan import version_conditions
 from ...plan.permit import risks
 from ...plan.step import Plan, Stage
-from ...plan.steps.release import CancelDowngrade, RewriteMembers
 from ...values.dangers import Circumstance, Danger
 from ..patroni import patroni
 from ..patroni.record import paused_by_us
-from . import checkpoint, leave_v2, release_change, v2_usage
+from . import checkpoint, leave_v2, release_change, upgrade_path, v2_usage
 from .auth_check import check_clients, refuse_status_denied
 from .first_backup import prepare_backup
 from .inventory_version import record_version, refuse_unfit_inventory
 from .put_back import find_stranded, put_back_stranded
 from .release_change import ReleaseChange
 from .restarts import add_versions_to_errors, await_cluster_version, observe_serving, restart_members, verify
+from .steps.release import CancelDowngrade, RewriteMembers
 from .v2_keys_file import V2KeysFile
 from .v2_usage import V2Usage
 

@@ -13,11 +13,11 @@ from ...engine.session.session import Session
 from ...errors import Refused
 from ...observed.data.v2_store import V2Api, V2Files, V2Key, read_files, serves_v2
 from ...observed.state import ClusterState
-from ...plan.steps.v2_keys import changed_keys
 from ...values import untrusted
 from ...values.codes import Coded
 from ...values.quantities import pluralize
 from ..auth import admin
+from .steps.v2_keys import changed_keys
 from .v2_keys_file import V2KeysFile
 
 WATCH_SECONDS = 11

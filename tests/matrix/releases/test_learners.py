@@ -17,8 +17,8 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import CommandFailed
+from etcdctl_remote.features.releases.steps.release import RewriteMembers
 from etcdctl_remote.plan.steps.membership import BEHIND, UNHEALTHY
-from etcdctl_remote.plan.steps.release import RewriteMembers
 from tests.lab.fixture_types import Release
 from tests.ports import free_port
 from tests.simulation.fake_hosts import LocalHost

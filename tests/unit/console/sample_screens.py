@@ -9,7 +9,7 @@ from pathlib import Path
 from etcdctl_remote.console.run import plans
 from etcdctl_remote.console.run.copies import copies_table
 from etcdctl_remote.console.terminal.style import plain
-from etcdctl_remote.console.views import alarms, audit, may, overview, reports, usage, versions, watch
+from etcdctl_remote.console.views import alarms, audit, may, overview, reports, usage, watch
 from etcdctl_remote.console.views.health import health_table
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
@@ -36,11 +36,13 @@ from etcdctl_remote.features.diagnose.evidence import Evidence
 from etcdctl_remote.features.diagnose.timeline import Moment
 from etcdctl_remote.features.members import views as members
 from etcdctl_remote.features.members.members import MemberRow, Members
+from etcdctl_remote.features.releases import views as versions
+from etcdctl_remote.features.releases.newer_patches import PublishedPatches
+from etcdctl_remote.features.releases.versions import NodeVersion, Versions
 from etcdctl_remote.features.status.alarms import Alarms
 from etcdctl_remote.features.status.may import GateAnswer
 from etcdctl_remote.features.status.overview import Summary
 from etcdctl_remote.features.status.usage import Share, Usage, tree
-from etcdctl_remote.features.status.versions import NodeVersion, Versions
 from etcdctl_remote.features.watch.timeline import Counters, MemberReading
 from etcdctl_remote.features.watch.watch import Watch
 from etcdctl_remote.observed.certificates.report_model import CertReport, Flaw, Row, Validity
@@ -57,7 +59,6 @@ from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.plan.quorum_gate import Act, Verdict
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd
-from etcdctl_remote.releases.newer_patches import PublishedPatches
 from etcdctl_remote.remote.runners import KUBEADM_MANIFEST, StaticPod
 from etcdctl_remote.values.codes import Coded
 from tests.unit.features.adoption.installations import installation

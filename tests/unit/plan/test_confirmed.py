@@ -10,6 +10,7 @@ import pytest
 
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.features.adoption.steps import GiveBack, TakeOver
+from etcdctl_remote.features.releases.steps.release import RewriteMembers
 from etcdctl_remote.plan.confirmed import ConfirmedPlan
 from etcdctl_remote.plan.permit import permit_for_steps, risks
 from etcdctl_remote.plan.quorum_gate import Risk
@@ -17,7 +18,6 @@ from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from etcdctl_remote.plan.steps.membership import RemoveMember
 from etcdctl_remote.plan.steps.node import LoadUnit, RestartEtcd, StartEtcd
-from etcdctl_remote.plan.steps.release import RewriteMembers
 
 
 def plan(*steps, accepted=()):

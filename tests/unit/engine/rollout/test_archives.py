@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.etcd import upgrade_path
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, ReleaseSpec, Version
 from etcdctl_remote.engine.rollout.apply import acquire_all_archives, acquire_archives
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import UsageError
+from etcdctl_remote.features.releases import upgrade_path
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.remote.fleet import Fleet
 

@@ -18,8 +18,8 @@ from etcdctl_remote.engine.rollout.checks.safety import refuse_unfit_hosts
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.features.releases import upgrade as upgrade_module
-from etcdctl_remote.features.status.versions import look_up_versions
-from etcdctl_remote.plan.steps.release import EnableDowngrade
+from etcdctl_remote.features.releases.steps.release import EnableDowngrade
+from etcdctl_remote.features.releases.versions import look_up_versions
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import DeploymentFactory, restarts_since
 from tests.simulation.releases import reload_inventory

@@ -49,7 +49,7 @@ def upgrade(
 
 
 def downgrade(deployment: Deployment, line: str) -> Plan:
-    from etcdctl_remote.desired.etcd.upgrade_path import parse_downgrade_target
+    from etcdctl_remote.features.releases.upgrade_path import parse_downgrade_target
 
     consent = unattended_consent(deployment.shown, confirm=deployment.cluster.name)
     return downgrade_module.downgrade(

@@ -11,12 +11,12 @@ from collections.abc import Collection
 from dataclasses import dataclass, replace
 from urllib.error import HTTPError
 
-from ..desired.etcd import release as names
-from ..desired.etcd import versions
-from ..desired.inventory.model import ReleaseSpec, Version
-from ..engine.releases.download import ABSENT, CHUNK, Download
-from ..errors import Failed, Problem
-from ..local.background import start_thread
+from ...desired.etcd import release as names
+from ...desired.etcd import versions
+from ...desired.inventory.model import ReleaseSpec, Version
+from ...engine.releases.download import ABSENT, CHUNK, Download
+from ...errors import Failed, Problem
+from ...local.background import start_thread
 
 SECONDS = 3.0
 """The time limit for all requests together."""

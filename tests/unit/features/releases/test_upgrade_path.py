@@ -12,9 +12,10 @@ from itertools import product
 
 import pytest
 
-from etcdctl_remote.desired.etcd import upgrade_path, versions
+from etcdctl_remote.desired.etcd import versions
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.features.releases import upgrade_path
 
 RELEASES = [  # every patch of every line
     replace(versions.newest(line), patch=patch)

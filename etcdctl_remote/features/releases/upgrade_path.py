@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from ...desired.etcd import versions
+from ...desired.inventory.model import Version
 from ...errors import Refused, UsageError
-from ..inventory.model import Version
-from . import versions
 
 FLOORS: dict[str, tuple[str, str]] = {
     "3.5": (

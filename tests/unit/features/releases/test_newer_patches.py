@@ -14,8 +14,8 @@ import pytest
 
 from etcdctl_remote.desired.etcd import release, versions
 from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
-from etcdctl_remote.releases import newer_patches
-from etcdctl_remote.releases.newer_patches import PublishedPatches
+from etcdctl_remote.features.releases import newer_patches
+from etcdctl_remote.features.releases.newer_patches import PublishedPatches
 from tests.ports import free_port
 from tests.unit.mirror import Mirror, serve
 from tests.waiting import PATIENCE

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ... import scripts
-from ...errors import CommandFailed, Refused
-from ...remote.host import Command, Host
-from ..step import Progress
-from ..traits import OnAnyMember
-from .membership import read_member_list
-from .snapshot import main_error_line
+from .... import scripts
+from ....errors import CommandFailed, Refused
+from ....plan.step import Progress
+from ....plan.steps.membership import read_member_list
+from ....plan.steps.snapshot import main_error_line
+from ....plan.traits import OnAnyMember
+from ....remote.host import Command, Host
 
 REMOVE_V2_ACCOUNTS = (
     "if the v2 API has users or roles, set `enable-v2: true`, run `deploy`, "

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ...console.terminal.tables import Cell, Table
 from ...desired.etcd import versions
-from ...features.status.versions import Versions
-from ...releases.newer_patches import PublishedPatches
-from ..terminal.tables import Cell, Table
+from .newer_patches import PublishedPatches
+from .versions import Versions
 
 
 def versions_table(report: Versions, site: PublishedPatches) -> Table:

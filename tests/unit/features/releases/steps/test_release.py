@@ -8,7 +8,7 @@ from threading import Timer
 import pytest
 
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.plan.steps.release import (
+from etcdctl_remote.features.releases.steps.release import (
     AwaitSnapshot,
     CancelDowngrade,
     CheckV2Store,

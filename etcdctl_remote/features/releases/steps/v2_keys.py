@@ -6,11 +6,11 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from urllib.parse import quote
 
-from ...errors import Refused
-from ...observed.data.v2_store import V2Api, V2Key
-from ...remote.host import Host
-from ...values import untrusted
-from ..step import Progress
+from ....errors import Refused
+from ....observed.data.v2_store import V2Api, V2Key
+from ....plan.step import Progress
+from ....remote.host import Host
+from ....values import untrusted
 
 NOT_FOUND = 100
 """The API's code for a key that is gone, as after its expiry."""

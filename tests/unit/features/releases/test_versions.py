@@ -12,13 +12,13 @@ from datetime import date
 
 import pytest
 
-from etcdctl_remote.console.views.versions import versions_document, versions_table
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import ConnectionLost, Refused, Unreachable
 from etcdctl_remote.features.releases import upgrade
-from etcdctl_remote.features.status.versions import look_up_versions
+from etcdctl_remote.features.releases.newer_patches import PublishedPatches
+from etcdctl_remote.features.releases.versions import look_up_versions
+from etcdctl_remote.features.releases.views import versions_document, versions_table
 from etcdctl_remote.observed.state import HostState
-from etcdctl_remote.releases.newer_patches import PublishedPatches
 from tests.simulation.cluster import ClusterWorld
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, DeploymentFactory

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from ...desired.etcd import advisories, upgrade_path, versions
+from ...desired.etcd import advisories, versions
 from ...desired.etcd.advisories import Hit
 from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec, Version
@@ -18,6 +18,7 @@ from ...errors import Refused
 from ...observed.diagnosis.status_advice import advise_one_version, downgrade_notes
 from ...observed.state import ClusterState
 from ...values.codes import Coded, with_code
+from . import upgrade_path
 
 
 @dataclass(frozen=True)

@@ -1,0 +1,1 @@
+"""The steps that `releases` adds to plans."""
