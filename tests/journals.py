@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from etcdctl_remote.console.views.audit import Run, newest_first
+from etcdctl_remote.features.status.views.audit import Run, newest_first
 from etcdctl_remote.plan.journal_entries import read_lines
 
 

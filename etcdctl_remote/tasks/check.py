@@ -53,8 +53,8 @@ def _check_hosts(inventory: str, output: str) -> bool:
             fails = any(finding.result is Grade.FAIL for finding in findings)
             if fails and session.journal:
                 session.journal.exit = 1
-    from ..console.views.reports import findings_grid, findings_table
     from ..features.check.views import NeedsText, needs_document
+    from ..features.status.views.reports import findings_grid, findings_table
 
     table = findings_grid(findings) if out.width else findings_table(findings)  # only a terminal has a width
     if client_needs:

@@ -25,13 +25,13 @@ from .runner.running import look, screen, user_interface
 
 if TYPE_CHECKING:
     from ..console.terminal.output import Output
-    from ..console.views.logs import LogLine
     from ..desired.inventory.model import NodeSpec
     from ..engine.session.session import Session
     from ..features.backups.fetch import FetchedBackup
+    from ..features.status.report import Status
+    from ..features.status.views.logs import LogLine
     from ..observed.data.wal_size import WalSize
     from ..observed.health import HealthReport
-    from ..observed.report import Status
 
 MAX_DEPTH = 20  # the most levels of prefixes that `usage` shows
 
@@ -53,7 +53,7 @@ def health(context: Context, inventory: str = "", output: str = "text") -> None:
         return health
 
     report = look("health", operation, inventory, output, StoreUse.UNCHECKED)
-    from ..console.views.health import health_document, health_table
+    from ..features.status.views.health import health_document, health_table
 
     screen(output).result(health_table(report), health_document(report))
     if not report.healthy:
@@ -82,7 +82,7 @@ def status(context: Context, inventory: str = "", output: str = "text", watch: b
         return _watch(inventory, output)
     report = look("status", operation, inventory, output)
     leave_out({line.code for line in report.advice})  # or the closing reminders would repeat this advice
-    from ..console.views.reports import status_document, status_table
+    from ..features.status.views.reports import status_document, status_table
 
     out = screen(output)
     return out.result(
@@ -91,8 +91,8 @@ def status(context: Context, inventory: str = "", output: str = "text", watch: b
 
 
 def _watch(inventory: str, output: str) -> None:
-    from ..console.views.watch import show
-    from ..features.watch.watch import Passwords, watch_members
+    from ..features.status.views.watch import show
+    from ..features.status.watch.watch import Passwords, watch_members
     from .runner.open_session import open_session
 
     if output == "json":
@@ -130,9 +130,9 @@ def may(
 
     Example: `etcdctl-remote may --act restart --node n2`
     """
-    from ..console.views.may import verdict_document, verdict_table
     from ..features.status.may import may as operation
     from ..features.status.may import refuse_bad_arguments
+    from ..features.status.views.may import verdict_document, verdict_table
     from .runner.open_session import open_session
 
     refuse_bad_arguments(choose_inventory(inventory), act, node)
@@ -159,9 +159,9 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
 
     Example: `etcdctl-remote etcdctl -c 'member list -w table'`
     """
-    from ..console.terminal.passthrough import passthrough
     from ..features.status.etcdctl import run_etcdctl as operation
     from ..features.status.etcdctl import split, verb
+    from ..features.status.views.passthrough import passthrough
     from .runner.open_session import open_session
 
     words = split(command)
@@ -226,7 +226,7 @@ def logs(
     log_filter = LogFilter(lines, follow, level, seconds)
     policy = read_policy("logs", store=StoreUse.UNCHECKED)
     with open_session(choose_inventory(inventory), policy, ui=user_interface(out)) as session:
-        from ..console.views import logs as view
+        from ..features.status.views import logs as view
 
         journals = {
             name: (view.LogLine(*fields) for fields in entries)
@@ -251,7 +251,7 @@ def logs(
 def _show_journals(
     out: Output, journals: Mapping[str, Iterable[LogLine]], *, follow: bool, readable: bool
 ) -> None:
-    from ..console.views import logs as view
+    from ..features.status.views import logs as view
 
     log = view.ReadableLog(out, tuple(journals))  # folds repeats; `write_counts` says how many there were
     entries = (
@@ -275,7 +275,7 @@ def audit(context: Context, inventory: str = "", output: str = "text", run: str 
 
     Example: `etcdctl-remote audit --last 5`
     """
-    from ..console.views import audit as history
+    from ..features.status.views import audit as history
     from ..plan.journal_entries import journal_path, read_backwards
 
     if last and run:
@@ -302,8 +302,8 @@ def overview(context: Context, file: list[str] = [], output: str = "text") -> No
 
     Example: `etcdctl-remote overview prod.yaml test.yaml`
     """
-    from ..console.views.overview import OverviewRow, document
     from ..features.status.overview import Summary, inventories, summary
+    from ..features.status.views.overview import OverviewRow, document
     from ..remote.fleet import HOSTS, Fleet
     from .runner.open_session import open_session
 
@@ -361,9 +361,9 @@ def usage(
     """
     from dataclasses import replace
 
-    from ..console.views.usage import UsageView, document
     from ..desired.inventory.reader import load
     from ..features.status.usage import usage as operation
+    from ..features.status.views.usage import UsageView, document
     from ..observed.diagnosis.remedies import OURS, wording_of
     from ..values.untrusted import typed_key
 

@@ -11,10 +11,10 @@ from contextlib import suppress
 import pytest
 
 from etcdctl_remote.features.lab.releases import FOR_TESTS
+from etcdctl_remote.features.status import log_events
+from etcdctl_remote.features.status.rejections import rejections
 from etcdctl_remote.observed.connectivity.client_port import PortClient
 from etcdctl_remote.observed.connectivity.setup import Url
-from etcdctl_remote.observed.member import log_events
-from etcdctl_remote.observed.member.rejected_clients import rejections
 from tests.contract.tls_member import LoopbackHost, running_member
 from tests.simulation.fake_hosts import LocalHost
 from tests.unit.scripts.programs import Programs

@@ -29,7 +29,7 @@ from tests.simulation.machine import IDENTITY, MARKER, Machine
 # Saved at import, because a `Terminal` replaces the `run` of every step.
 SEND_AUTH_REQUESTS = ChangeAuth.run
 SCRIPTS_WITHOUT_OUTPUT = (
-    "observe/evidence",
+    "status/evidence",
     "preflight/packages",
     "releases/read_v2",
     "etcdctl/read",

@@ -38,8 +38,8 @@ from etcdctl_remote.errors import Problem, Unreachable
 from etcdctl_remote.features.auth import admin
 from etcdctl_remote.features.certificates import revocation_check
 from etcdctl_remote.features.certificates.acceptance import Acceptance
+from etcdctl_remote.features.status import log_events
 from etcdctl_remote.observed.host.findings import Finding, Grade
-from etcdctl_remote.observed.member import log_events
 from etcdctl_remote.observed.member.answers import MemberConnections
 from etcdctl_remote.pki import crl, reading
 from etcdctl_remote.plan import execute, steps

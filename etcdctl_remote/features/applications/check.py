@@ -15,7 +15,6 @@ from ...local.background import start_in_background
 from ...observed.basis import Basis
 from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings
 from ...observed.host.findings import Finding, Grade
-from ...observed.member.rejected_clients import SHOWN, RejectedClient
 from ...observed.state import ClusterState
 from ...remote.fleet import Fleet
 from ...remote.host import Host
@@ -23,6 +22,7 @@ from ...values.codes import Coded
 from ...values.quantities import join_words
 from ..patroni import patroni as patroni_versions
 from ..status.rejected_clients import describe_rejected, still_rejected
+from ..status.rejections import SHOWN, RejectedClient
 from ..status.stop_signals import read_recent_logs
 from . import patroni
 from .check_host import HostReport, check_host

@@ -20,11 +20,12 @@ from ...local.background import start_in_background
 from ...observed.certificates.tls import HTTP1
 from ...observed.connectivity.attempt import open_tunnel
 from ...observed.data.wal_size import WalSize, measure
-from ...observed.member import log_events, metrics
-from ...observed.member.log_events import Log
+from ...observed.member import metrics
 from ...observed.state import ClusterState, HostState
 from ...remote.host import Command, Host
 from ...values import untrusted
+from ..status import log_events
+from ..status.log_events import Log
 from ..status.stop_signals import find_told_to_stop, read_recent_logs
 from ..status.write_trial import write_faults
 from .evidence import Evidence, MemberEvidence, Samples

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 from ...desired.inventory.model import ClusterSpec
 from ...observed.data.wal_size import WalSize
-from ...observed.member.log_events import Log
+from ..status.log_events import Log
 
 # One line `NAME NUMBER`, such as `uptime 12.5` or `peer.rtt:10.0.0.1:2380,10.0.0.2:41234 0.3`.
 _COUNTER = re.compile(r"^([-\w.:,\[\]%]{1,200}) ([0-9]{1,20}(?:\.[0-9]{1,9})?)$", re.M | re.A)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from ...observed.member.log_events import EventKind
+from ..status.log_events import EventKind
 from .evidence import Evidence, MemberEvidence, far_end
 
 READ_TIMEOUT = 5.0  # seconds after which etcd gives up a silent peer

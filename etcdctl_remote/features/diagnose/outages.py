@@ -10,13 +10,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from ...desired.inventory.model import ClusterSpec
 from ...observed.diagnosis.faults import member_of_row
 from ...observed.diagnosis.remedies import Remedy, wording_of
-from ...observed.diagnosis.stop_signals import ToldToStop
 from ...observed.health import StatusRow
 from ...observed.host.unit_state import YOUNG, UnitState
 from ...observed.member.alarms import active_alarms
 from ...observed.rows import outside_code, rows
 from ...observed.state import ClusterState
 from ...values.quantities import pluralize
+from ..status.signal_rules import ToldToStop
 from .rules import CauseKind, FoundCause, Sign
 
 STOPPED = CauseKind("stopped", "a stopped member")

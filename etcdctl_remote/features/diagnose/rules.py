@@ -16,10 +16,10 @@ from ...desired.inventory.abilities import is_managed
 from ...engine.preflight import latency
 from ...observed.data import wal_size
 from ...observed.diagnosis.remedies import Remedy, wording_of
-from ...observed.member import rejected_clients
-from ...observed.member.log_events import SLOW, EventKind, LogEvent
 from ...values import untrusted
 from ...values.quantities import pluralize, seconds, size
+from ..status import rejections as rejected_clients
+from ..status.log_events import SLOW, EventKind, LogEvent
 from .evidence import Evidence, MemberEvidence, far_end
 from .links import MeasuredLink, absences, blamed_links, has_logged
 

@@ -7,8 +7,8 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from ...observed.member.log_events import SLOW, EventKind, LogEvent
 from ...values.quantities import pluralize, seconds
+from ..status.log_events import SLOW, EventKind, LogEvent
 from .evidence import Evidence, MemberEvidence
 
 GAP = 30.0  # seconds without slow work that end a slow period

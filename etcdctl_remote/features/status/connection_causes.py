@@ -21,8 +21,8 @@ from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings
 from ...observed.diagnosis.member_cause import nodes_with_own_cause
 from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.state import ClusterState, quorum
-from ...plan import fault_tolerance
 from ...values.codes import Coded
+from . import fault_tolerance
 from .connection_report import ConnectionFaults, PriorFindings
 
 

@@ -10,7 +10,6 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...desired.inventory.abilities import has_store
-from ...engine.session.client_urls import doubts_client_urls
 from ...engine.session.session import Session
 from ...observed.basis import Basis
 from ...observed.certificates import attached
@@ -20,7 +19,8 @@ from ...observed.certificates.report_model import Survey
 from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings
 from ...observed.diagnosis.split import describe_split
 from ...observed.state import ClusterState
-from ...plan import fault_tolerance
+from . import fault_tolerance
+from .client_urls import doubts_client_urls
 from .connection_report import ConnectionFaults, PriorFindings
 from .former_addresses import address_faults
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
-from ...engine.session.client_urls import WorkingUrls
 from ...observed.diagnosis.finding import StatusFinding
+from .client_urls import WorkingUrls
 
 
 @dataclass(frozen=True)

@@ -60,7 +60,7 @@ def run_etcdctl(
     # With "own", the script uses the running member's endpoint in place of the inventory's.
     whose = "typed" if names_endpoints else "own"
     args = (whose, _describe_stopped(session, host.name), program, *default_flags, *words)
-    command = Command(scripts.load("etcdctl/run"), args, about="etcdctl", secret=secret)
+    command = Command(scripts.load("status/run"), args, about="etcdctl", secret=secret)
     return host.stream(command, stdin, out, err)
 
 

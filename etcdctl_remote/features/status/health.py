@@ -25,7 +25,7 @@ from ..backups.newer_records import read_records
 TIMEOUT = 5
 """Seconds: etcdctl's own default for one command."""
 _NOT_INSTALLED = 127  # the exit code if the host has no etcdctl
-_STATUS = "\n@@status\n"  # separates the two answers of `scripts/etcdctl/health.sh`
+_STATUS = "\n@@status\n"  # separates the two answers of `status/scripts/health.sh`
 
 
 def health(session: Session) -> HealthReport:
@@ -133,7 +133,7 @@ def _ask(session: Session, host: Host) -> HealthAnswer:
     """Run a read and, if it succeeds, get the member's status, in one round trip."""
     node = session.cluster.node(host.name)
     args = (*etcdctl.argv(session.cluster, node), f"--command-timeout={TIMEOUT}s", "-w", "json", "endpoint")
-    read = Command(scripts.load("etcdctl/health"), args, about="health", writes=False, timeout=TIMEOUT + 10)
+    read = Command(scripts.load("status/health"), args, about="health", writes=False, timeout=TIMEOUT + 10)
     try:
         result = host.run(read, check=False)
     except Unreachable:

@@ -6,7 +6,6 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 
 from ...desired.inventory.abilities import has_programs
-from ...engine.session.client_urls import doubts_client_urls, try_client_urls
 from ...engine.session.session import Session
 from ...local.background import start_in_background
 from ...observed.connectivity.setup import Port
@@ -17,6 +16,7 @@ from ...observed.state import ClusterState
 from ...values.codes import Coded
 from ..backups.newer_records import newer_records
 from ..compare.revisions import observed_gap
+from .client_urls import doubts_client_urls, try_client_urls
 from .former_addresses import address_faults
 from .write_trial import write_faults
 

@@ -13,9 +13,9 @@ from ...desired.inventory.examples import example_host
 from ...desired.inventory.reader import load
 from ...engine.session.session import Session
 from ...errors import Problem, Unreachable, UsageError
-from ...observed.report import Status
 from ..backups.list import Listings, read_listings
 from ..backups.locations.open import open_backup_stores
+from .report import Status
 from .status import status
 
 _KEYS = re.compile(rb"^[\"']?(cluster|nodes)[\"']? *:", re.M)  # a top-level key, quoted or not

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from ...engine.session.session import Session
-from ...observed.member.log_events import Log
-from ...observed.member.rejected_clients import SHOWN, RejectedClient, Rejection, group_by_client, rejections
 from ...observed.state import ClusterState
 from ...values.codes import Coded
+from .log_events import Log
+from .rejections import SHOWN, RejectedClient, Rejection, group_by_client, rejections
 from .stop_signals import TASK_DELAY, last_task
 
 

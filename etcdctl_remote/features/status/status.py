@@ -12,7 +12,6 @@ from ...desired.inventory.model import ClusterSpec, TlsSpec
 from ...engine.rollout import pending_change
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.rollout.traces import has_traces, trace_paths
-from ...engine.session.client_urls import try_client_urls
 from ...engine.session.session import Session
 from ...local.background import start_in_background
 from ...observed.certificates.on_node import NodeCertificates
@@ -22,36 +21,37 @@ from ...observed.clients.old_port import last_on_old_port
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.best_copy import DataDoubt, advise_rebuild
 from ...observed.diagnosis.data_loss import quorum_has_data
-from ...observed.diagnosis.failed_writes import WriteFault
 from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings, select
 from ...observed.diagnosis.start_obstacles import fails_to_start
-from ...observed.diagnosis.stop_signals import ToldToStop
-from ...observed.member.log_events import SLOW, Log
-from ...observed.report import Status
-from ...observed.report import status as report
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
-from ...plan import fault_tolerance
 from ...values.codes import Coded
 from ..backups.baselines import Fall, local_baselines, remember_fall, revision_fall
 from ..backups.newer_records import newer_records
 from ..compare.revisions import RevisionGap, observed_gap
 from ..unfinished.in_etcd import has_our_pause
 from ..unfinished.running import describe_running, is_being_done
+from . import fault_tolerance
 from .auth_faults import AuthFindings, ask_about_auth, not_checked
+from .client_urls import try_client_urls
 from .connection_faults import connection_faults
 from .connection_report import ConnectionFaults, PriorFindings
 from .during_restore import advise_during_restore
+from .failed_writes import WriteFault
+from .log_events import SLOW, Log
 from .open_access import unfinished_revocation, working_keys
 from .own_installation import not_ours, with_own_advice
 from .rejected_clients import rejected_clients
+from .report import Status
+from .report import status as report
+from .signal_rules import ToldToStop
 from .stop_signals import MINUTE, find_told_to_stop, read_recent_logs
 from .write_trial import write_faults
 
 if TYPE_CHECKING:
     from ..unfinished.recorded import Left
-    from .evidence import StatusEvidence
+    from .evidence.report import StatusEvidence
 
 MENDED_BY_MEMBER_CHANGE = ("even-voters", "schedule-incomplete")
 """The codes of temporary faults during a member change, which that change mends at its end."""
@@ -183,7 +183,7 @@ def _read_evidence(session: Session, state: ClusterState) -> StatusEvidence | No
     suspects = {*not_serving, *_ends_of_broken_links(state)}
     if not suspects:
         return None
-    from .evidence import read_evidence  # noqa: PLC0415 (a healthy cluster needs none of this)
+    from .evidence.report import read_evidence  # noqa: PLC0415 (a healthy cluster needs none of this)
 
     return read_evidence(session, state, suspects)
 

@@ -9,14 +9,14 @@ from dataclasses import replace
 from ... import scripts
 from ...desired.layout import Layout
 from ...engine.session.session import Session
-from ...observed.diagnosis.stop_signals import WINDOW, Kubelet, StopEvidence, ToldToStop, told_to_stop
-from ...observed.member import log_events
-from ...observed.member.log_events import Log
 from ...observed.state import ClusterState, HostState
 from ...remote.host import Command, Host
 from ...remote.lock import busy_file
 from ...remote.runners import StaticPod
 from ...values import untrusted
+from . import log_events
+from .log_events import Log
+from .signal_rules import WINDOW, Kubelet, StopEvidence, ToldToStop, told_to_stop
 
 MINUTE = 60
 RECENT_LOG = 11 * MINUTE
@@ -69,13 +69,19 @@ def last_task(host: Host) -> float:
     """Return when a task last began to write on a host, by that host's clock; 0 if none has since its boot."""
     files = (busy_file(Layout.LOCK),)
     read = Command(
-        scripts.load("diagnose/last_task"), files, "read when a task last ran", writes=False, timeout=10
+        scripts.load("status/diagnose/last_task"),
+        files,
+        "read when a task last ran",
+        writes=False,
+        timeout=10,
     )
     return untrusted.seconds(host.run(read).text.strip()) or 0.0
 
 
 def _read_kubelet(host: Host) -> Kubelet:
-    read = Command(scripts.load("diagnose/kubelet"), (), "read kubelet's settings", writes=False, timeout=10)
+    read = Command(
+        scripts.load("status/diagnose/kubelet"), (), "read kubelet's settings", writes=False, timeout=10
+    )
     return parse_kubelet(host.run(read).text)
 
 

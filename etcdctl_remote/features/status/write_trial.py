@@ -15,12 +15,12 @@ from ... import scripts
 from ...engine.session.session import Session
 from ...errors import CommandFailed, Problem
 from ...local.background import result_within, start_in_background
-from ...observed.diagnosis import failed_writes
-from ...observed.diagnosis.failed_writes import WAIT, WriteFault, WriteTimeouts
 from ...observed.state import ClusterState
 from ...plan.requests.choice import member_api
 from ...remote.host import Command, Host
 from ...values import untrusted
+from . import failed_writes
+from .failed_writes import WAIT, WriteFault, WriteTimeouts
 
 QUICK = 1.0
 """Seconds to wait for the test write over our open connection. Then the host sends another, and waits `WAIT` seconds."""
@@ -60,7 +60,7 @@ def _cut_log_of(session: Session, name: str) -> str:
 
 def find_cut_log(host: Host, directory: str) -> str:
     """Return the path under which etcd kept a log file that it has cut; empty if none is seen."""
-    command = Command(scripts.load("observe/cut_log"), (directory,), "list the log", writes=False, timeout=10)
+    command = Command(scripts.load("status/cut_log"), (directory,), "list the log", writes=False, timeout=10)
     with suppress(Problem):
         if name := untrusted.matching(_CUT_LOG, host.run(command).text.strip()):
             return f"{directory}/{name}"

@@ -9,8 +9,7 @@ from pathlib import Path
 from etcdctl_remote.console.run import plans
 from etcdctl_remote.console.run.copies import copies_table
 from etcdctl_remote.console.terminal.style import plain
-from etcdctl_remote.console.views import alarms, audit, may, overview, reports, usage, watch
-from etcdctl_remote.console.views.health import health_table
+from etcdctl_remote.console.views import alarms
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
@@ -42,9 +41,12 @@ from etcdctl_remote.features.releases.versions import NodeVersion, Versions
 from etcdctl_remote.features.status.alarms import Alarms
 from etcdctl_remote.features.status.may import GateAnswer
 from etcdctl_remote.features.status.overview import Summary
+from etcdctl_remote.features.status.report import Status
 from etcdctl_remote.features.status.usage import Share, Usage, tree
-from etcdctl_remote.features.watch.timeline import Counters, MemberReading
-from etcdctl_remote.features.watch.watch import Watch
+from etcdctl_remote.features.status.views import audit, may, overview, reports, usage, watch
+from etcdctl_remote.features.status.views.health import health_table
+from etcdctl_remote.features.status.watch.timeline import Counters, MemberReading
+from etcdctl_remote.features.status.watch.watch import Watch
 from etcdctl_remote.observed.certificates.report_model import CertReport, Flaw, Row, Validity
 from etcdctl_remote.observed.data.copies import CopyKind, DataCopy, rank
 from etcdctl_remote.observed.diagnosis.finding import Layer, seen_findings
@@ -52,7 +54,6 @@ from etcdctl_remote.observed.health import EndpointHealth, HealthReport, MemberV
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.observed.member.alarms import Alarm
 from etcdctl_remote.observed.member.member_state import Endpoint
-from etcdctl_remote.observed.report import Status
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.pki.inspect import read_leaf
 from etcdctl_remote.pki.profiles import Kind

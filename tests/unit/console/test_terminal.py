@@ -18,8 +18,8 @@ from etcdctl_remote.console.run.plans import PlanView
 from etcdctl_remote.console.terminal.lines import cell_width, clip_line, soft_wrap
 from etcdctl_remote.console.terminal.style import ansi, plain
 from etcdctl_remote.console.terminal.tables import Table
-from etcdctl_remote.console.views.logs import LogLine, ReadableLog
-from etcdctl_remote.console.views.reports import findings_grid
+from etcdctl_remote.features.status.views.logs import LogLine, ReadableLog
+from etcdctl_remote.features.status.views.reports import findings_grid
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.observed.member.log_entry import LogEntry
 from etcdctl_remote.plan.step import Plan, Stage

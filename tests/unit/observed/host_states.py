@@ -6,10 +6,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.features.status.report import Status, status
 from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.host.unit_state import UnitConfig, UnitState
 from etcdctl_remote.observed.member.member_state import Endpoint, Member
-from etcdctl_remote.observed.report import Status, status
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 
 BLANK_HOST = HostState("n4", data=Data.ABSENT)

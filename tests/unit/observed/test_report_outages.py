@@ -11,11 +11,11 @@ from dataclasses import replace
 
 import pytest
 
+from etcdctl_remote.features.status.report import status
 from etcdctl_remote.observed.health import StatusRow
 from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.member.member_state import NO_LEADER
-from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from tests.unit.observed.host_states import (
     HANGING_HOST,

@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from etcdctl_remote.console.views import audit as history
+from etcdctl_remote.features.status.views import audit as history
 from etcdctl_remote.plan.events import StageStarted
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.step import StageKind

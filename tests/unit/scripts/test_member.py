@@ -50,7 +50,7 @@ def test_database_file_arrives_with_its_checksum(tmp_path):
     assert into.read_bytes() == database() + hashlib.sha256(database()).digest()
 
 
-@runs("etcdctl/health", "etcdctl/run")
+@runs("status/health", "status/run")
 @pytest.mark.parametrize(
     # The running etcd's flag, and the address that the task `etcdctl` and the health check then use.
     # `inventory` stands for the inventory's address.
@@ -72,12 +72,12 @@ def test_etcdctl_uses_the_address_that_the_member_listens_on(
     # This idle shell plays etcd: the scripts read the flag from its command line.
     with subprocess.Popen(["sh", "-c", "read -r _", flag, "--other"], stdin=subprocess.PIPE) as process:
         host.add("systemctl", f"echo {process.pid}")
-        assert host.run("etcdctl/health", *words).stdout.startswith(
+        assert host.run("status/health", *words).stdout.startswith(
             f"--endpoints=https://{health_address}:1\n"
         )
         # `own`: the endpoint is from the inventory, and may be replaced. One that the operator typed stays.
-        assert host.run("etcdctl/run", "own", "", *words) == (0, f"--endpoints=https://{run_address}:1\n", "")
-        assert host.run("etcdctl/run", "typed", "", *words).stdout == "--endpoints=https://inventory:1\n"
+        assert host.run("status/run", "own", "", *words) == (0, f"--endpoints=https://{run_address}:1\n", "")
+        assert host.run("status/run", "typed", "", *words).stdout == "--endpoints=https://inventory:1\n"
 
 
 @runs("etcdctl/patiently")

@@ -18,9 +18,9 @@ import pytest
 
 import etcdctl_remote
 from etcdctl_remote.console.terminal import failures
-from etcdctl_remote.console.views import reports
 from etcdctl_remote.engine.rollout.checks.safety import refuse_unsafe
 from etcdctl_remote.errors import HostKeyRefused, Refused, SudoFailed, gather, none_reached
+from etcdctl_remote.features.status.views import reports
 from etcdctl_remote.observed.certificates.report_model import Validity
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.plan.permit import permit

@@ -218,7 +218,9 @@ def test_every_program_that_scripts_run_is_checked_for() -> None:
     checked = set(facts_command.NEEDED.split())
     names = set(host_scripts.TEXTS)
     # The three scripts that are left out look for their programs themselves, and no change depends on them.
-    text = "".join(map(scripts.load, names - {"preflight/firewall", "diagnose/log", "diagnose/sample"}))
+    text = "".join(
+        map(scripts.load, names - {"preflight/firewall", "status/diagnose/log", "diagnose/sample"})
+    )
     # What precedes a command in shell code. A program counts as run if an option or a quoted argument follows it.
     starts = r"(?:^|[;|&({]|do|then|if|exec|!) *"
     programs = "|".join(PROGRAMS)

@@ -18,8 +18,8 @@ import pytest
 from etcdctl_remote.engine.rollout import planner as deploy_planner
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.features.deploy.start_stop import plan_start
+from etcdctl_remote.features.status.report import status
 from etcdctl_remote.observed.host.unit_state import UnitState
-from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import Data, HostState
 from etcdctl_remote.plan.steps.node import StartEtcd
 from etcdctl_remote.remote.runners import Unit

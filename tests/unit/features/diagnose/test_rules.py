@@ -15,8 +15,8 @@ import pytest
 from etcdctl_remote.features.diagnose.evidence import Evidence, MemberEvidence, Samples
 from etcdctl_remote.features.diagnose.rules import causes
 from etcdctl_remote.features.diagnose.timeline import timeline
+from etcdctl_remote.features.status.log_events import EventKind, Log, LogEvent
 from etcdctl_remote.observed.data.wal_size import FILE_BYTES, WalSize
-from etcdctl_remote.observed.member.log_events import EventKind, Log, LogEvent
 from tests.simulation.fake_hosts import cluster_spec
 
 NOW = 1000.0

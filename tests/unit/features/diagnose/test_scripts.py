@@ -16,9 +16,9 @@ from etcdctl_remote import scripts
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.features.diagnose.evidence import Samples
+from etcdctl_remote.features.status import log_events
+from etcdctl_remote.features.status.log_events import EventKind
 from etcdctl_remote.observed.data import wal_size
-from etcdctl_remote.observed.member import log_events
-from etcdctl_remote.observed.member.log_events import EventKind
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.values.untrusted import unpack_text
 from tests.shells import runs
@@ -37,7 +37,7 @@ def read_log(host, lines, then=""):
     return log_events.read(LocalHost("n1", host.path), since=3600)
 
 
-@runs("diagnose/log")
+@runs("status/diagnose/log")
 def test_a_flood_is_thinned_and_hides_no_rare_event(host):
     # Ten lines a second, from the time 9000 back to 8500.
     flood = [
@@ -58,7 +58,7 @@ def test_a_flood_is_thinned_and_hides_no_rare_event(host):
     assert 8600 < log.complete_since < 8700
 
 
-@runs("diagnose/log")
+@runs("status/diagnose/log")
 def test_a_key_cannot_pose_as_an_event_and_a_journal_that_ends_early_says_so(host):
     lines = [
         # An event's words in a key, and a message that only begins like an event.

@@ -52,7 +52,7 @@ def etcdctl(session: Session, arguments: str, node: str = "") -> Result:
     return Result(code, bytes(out), bytes(err))
 
 
-@runs("etcdctl/run")
+@runs("status/run")
 def test_output_and_exit_code_are_passed_on(echo_layout: Layout) -> None:
     result = etcdctl(
         fake_session(LocalHost("n1"), spec=cluster_spec(size=1, paths=echo_layout)), "get /a --prefix"
@@ -80,7 +80,7 @@ def test_arguments_are_never_pasted_into_the_script() -> None:
     host = CannedHost("n1")
     etcdctl(fake_session(host, spec=cluster_spec(size=1)), "put k '$(reboot)'")
     (command,) = host.asked
-    assert command.script == scripts.load("etcdctl/run")
+    assert command.script == scripts.load("status/run")
     assert command.args[-3:] == ("put", "k", "$(reboot)")
 
 

@@ -176,7 +176,7 @@ def test_two_hosts_that_answer_as_one_member_are_unhealthy() -> None:
     assert {each.error for each in report.endpoints} == {"n1 and n2 answer as the same member; see `status`"}
 
 
-@runs("etcdctl/health")
+@runs("status/health")
 def test_health_script_passes_with_a_good_read_and_an_empty_status(tmp_path: Path) -> None:
     program = tmp_path / "etcdctl"
     # The fake etcdctl is healthy if its last argument is `health`. To `endpoint status`, it answers `null`.

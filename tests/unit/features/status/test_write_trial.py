@@ -12,7 +12,7 @@ from tests.simulation.fake_hosts import CannedHost, LocalHost, command_result, f
 from tests.unit.observed.host_states import UNIT_CONFIG, serving_host
 
 
-@runs("observe/cut_log")
+@runs("status/cut_log")
 def test_the_last_cut_log_is_found_and_a_strange_name_is_not_shown(tmp_path):
     host = LocalHost("n1")
     assert find_cut_log(host, str(tmp_path)) == ""

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
+from etcdctl_remote.features.status.report import status
 from etcdctl_remote.observed.diagnosis.copied_data import without_copies
 from etcdctl_remote.observed.host.file_state import Marker
-from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.plan.quorum_view import quorum_view
 from tests.unit.observed.host_states import IDS, LIST, cluster_spec, serving_host

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdctl_remote.features.status.report import status
 from etcdctl_remote.observed.diagnosis.member_cause import describe_unhealthy
 from etcdctl_remote.observed.host.unit_state import UnitState
-from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState
 from tests.unit.observed.host_states import HANGING_HOST, cluster_spec, healthy_hosts, stopped_host
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdctl_remote.features.members.members import _rows
+from etcdctl_remote.features.status.report import status
 from etcdctl_remote.observed.diagnosis.faults import Fault, diagnose
-from etcdctl_remote.observed.report import status
 from tests.simulation.builders import desired_cluster
 from tests.simulation.membership import MemberEntry, membership_world
 

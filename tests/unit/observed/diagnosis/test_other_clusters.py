@@ -10,13 +10,13 @@ from dataclasses import replace
 
 import pytest
 
+from etcdctl_remote.features.status.report import status
 from etcdctl_remote.observed.diagnosis.other_clusters import (
     advise_other_clusters,
     describe_other_data,
     inventory_cluster_id,
 )
 from etcdctl_remote.observed.host.file_state import Marker
-from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState
 from tests.unit.observed.host_states import cluster_spec, healthy_hosts, stopped_host
 

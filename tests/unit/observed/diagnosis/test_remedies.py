@@ -14,12 +14,12 @@ import pytest
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.features.compare import comparison
 from etcdctl_remote.features.deploy.start_stop import plan_start
+from etcdctl_remote.features.status.report import status
 from etcdctl_remote.observed.diagnosis.examine import failure_in
 from etcdctl_remote.observed.diagnosis.faults import diagnose
 from etcdctl_remote.observed.diagnosis.remedies import OURS, Remedy, wording_of
 from etcdctl_remote.observed.host.file_state import Disk
 from etcdctl_remote.observed.host.unit_state import UnitConfig, UnitState
-from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.plan import quorum_gate
 from etcdctl_remote.remote.runners import KUBEADM_ETCD, Container, Unit

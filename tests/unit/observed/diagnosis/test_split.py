@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.console.views.reports import status_table
+from etcdctl_remote.features.status.views.reports import status_table
 from etcdctl_remote.observed.diagnosis.split import (
     is_split_under_one_id,
     several_serve_alone,

@@ -13,13 +13,14 @@ import pytest
 
 from etcdctl_remote import scripts
 from etcdctl_remote.console.terminal.style import plain
-from etcdctl_remote.console.views.reports import status_document, status_table
 from etcdctl_remote.engine.rollout.restart_member import restart_stages
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.etcd.files.wal import HardState, Tail
 from etcdctl_remote.features.backups.surviving_logs import Survivor
 from etcdctl_remote.features.recovery.from_survivor import Choice, loss_note
 from etcdctl_remote.features.recovery.lost_quorum import refuse_startable
+from etcdctl_remote.features.status.report import status
+from etcdctl_remote.features.status.views.reports import status_document, status_table
 from etcdctl_remote.observed.diagnosis.log_patterns import Topic
 from etcdctl_remote.observed.diagnosis.log_reader import Failure
 from etcdctl_remote.observed.diagnosis.next_start import NextStart, read_next_start
@@ -28,7 +29,6 @@ from etcdctl_remote.observed.diagnosis.start_obstacles import obstacles
 from etcdctl_remote.observed.host.file_state import Disk, Marker
 from etcdctl_remote.observed.host.unit_state import UnitConfig, UnitState
 from etcdctl_remote.observed.member.member_state import Endpoint, Member
-from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.plan.steps.node import CreateUser
 from tests.cluster.drive import unfold_blocks

@@ -10,7 +10,7 @@ import pytest
 
 from etcdctl_remote import scripts
 from etcdctl_remote.features.deploy.start_stop import plan_start
-from etcdctl_remote.observed import report
+from etcdctl_remote.features.status import report
 from etcdctl_remote.observed.host.answer import parse
 from etcdctl_remote.plan import conditions
 from etcdctl_remote.plan.quorum_gate import Act, Intent, may

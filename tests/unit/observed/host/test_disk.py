@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdctl_remote.features.status.report import status
 from etcdctl_remote.observed.diagnosis.log_reader import find_failure
 from etcdctl_remote.observed.diagnosis.member_cause import describe_unhealthy, unhealthy_notes
 from etcdctl_remote.observed.host.disk import disk, mounts
 from etcdctl_remote.observed.host.file_state import Disk
 from etcdctl_remote.observed.host.unit_state import UnitState
-from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.plan.explain import explain
 from tests.unit.observed.host_states import HANGING_HOST, cluster_spec, healthy_hosts, stopped_host

@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.features.status.report import status
 from etcdctl_remote.observed.host.answer import parse
 from etcdctl_remote.observed.member import auth
 from etcdctl_remote.observed.member.member_state import Member
-from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.pki.profiles import Kind, node_profiles
 

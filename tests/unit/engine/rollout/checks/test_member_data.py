@@ -20,9 +20,9 @@ from etcdctl_remote.engine.rollout.checks.safety import refuse_unsafe
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.rollout.planner import plan
 from etcdctl_remote.errors import Refused
+from etcdctl_remote.features.status.report import status
 from etcdctl_remote.observed.data.directory import describe_contents
 from etcdctl_remote.observed.host.unit_state import UnitState
-from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.pki.generation import Formed
 from tests.simulation.builders import (

@@ -1,0 +1,150 @@
+"""Put the evidence on one member into lines: what systemd says, what etcd says, and what differs. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from ....desired.host import sandbox
+from ....desired.layout import Layout
+from ....observed.connectivity import differences
+from ....observed.diagnosis.finding import Clue
+from ....observed.diagnosis.start_obstacles import fails_to_start
+from ....observed.state import Data
+from ....values.quantities import join_words
+from . import unit_options
+from .gather import HostEvidence, NamedPath
+from .unit_options import UnitOption
+
+MAX_LINES = 3
+"""The most lines of one kind. More would push the others off the screen."""
+_ONLY_AT_FIRST_START = ("initial-cluster", "initial-cluster-state", "initial-cluster-token")
+_GUARD_OPTIONS = ("Environment", "EnvironmentFile", "ExecStartPre", "ExecStartPost")
+"""The options with which our unit protects a member's data and its first start."""
+_DENIED = "permission denied"
+
+
+def clues(member: HostEvidence, working: Sequence[HostEvidence]) -> tuple[Clue, ...]:
+    """List the evidence on a failing member. An option is *odd* if all `working` members agree on it, and this one not."""
+    odd_names = list(unit_options.differing_names(member.options, [each.options for each in working]))
+    if is_deployed(member):
+        everyone = (member, *working)
+        odd_names = [name for name in odd_names if not _is_only_in_our_units(name, everyone)]
+    odd = [option for option in member.options if option.name in odd_names]
+    notable = [each for each in _notable_options(member, compared=bool(working)) if each not in odd]
+    differing = (
+        *(_describe_option(member, working, name) for name in odd_names),
+        *_settings(member, working),
+    )
+    changed = [f"{', '.join(member.changed)}, since it last served"] if member.changed else []
+    return (
+        *_first_clues("systemd says", _systemd(member)),
+        *_first_clues("etcd says", member.log.etcd),
+        *_first_clues("path", dict.fromkeys(_describe_path(member, state) for state in member.paths)),
+        *_first_clues("unit sets", (f"{option}   ({option.place})" for option in notable)),
+        *_first_clues("differs", differing),
+        *_first_clues("changed", changed),
+    )
+
+
+def _first_clues(label: str, texts: Iterable[str]) -> list[Clue]:
+    lines = list(texts)
+    if len(lines) > MAX_LINES + 1:  # "and 1 more" would save no line
+        lines[MAX_LINES:] = [f"and {len(lines) - MAX_LINES} more"]
+    return [Clue(label, line) for line in lines]
+
+
+def _systemd(member: HostEvidence) -> Iterator[str]:
+    if unit := member.unit:
+        state = f"{unit.get('ActiveState')} ({unit.get('SubState')})"
+        if unit.get("SubState") != "start":  # a start resets the result
+            state += f", result {unit.get('Result')}"
+        load = unit.get("LoadState")
+        yield state if load == "loaded" else f"{load}, {state}"
+    if unit.get("NeedDaemonReload") == "yes":
+        yield "the unit's files have changed since it was loaded"
+    yield from list(dict.fromkeys((*member.complaints[:2], *member.log.systemd)))[:MAX_LINES]
+
+
+def _describe_path(member: HostEvidence, state: NamedPath) -> str:
+    description = f"{state.entry} belongs to {state.owner}, with mode {state.mode}"
+    if state.read_only_mount:
+        description += f", and {state.read_only_mount} is mounted read-only"
+    if state.is_closed:
+        return f"{description}: etcd's user cannot enter it"
+    is_reported_absent = state.entry != state.path and "no such file" in _all_messages(member)
+    return f"{state.path} does not exist" if is_reported_absent else description
+
+
+def _all_messages(member: HostEvidence) -> str:
+    return " ".join((*member.log.etcd, *member.log.systemd, *member.complaints)).lower()
+
+
+def restricting_option(member: HostEvidence, path: str) -> UnitOption | None:
+    """Find the option of the unit that hides a path from etcd, or makes it read-only."""
+    values: dict[str, list[str]] = {}
+    for option in member.options:
+        values.setdefault(option.name, []).append(option.value)
+    name = sandbox.hiding_option(path, values)
+    if "read-only file system" in " ".join(member.log.etcd):
+        name = name or sandbox.protecting_option(path, values)
+    options = [option for option in member.options if option.name == name]
+    enclosing = (option for option in options if any(map(path.startswith, unit_options.paths_of(option))))
+    return next(enclosing, options[-1] if options else None)
+
+
+def concerned_options(member: HostEvidence) -> list[UnitOption]:
+    """Select the options that systemd's messages are about, except the checks by which our unit guards the data."""
+    guards = unit_options.with_names(member.options, ("Assert*", *_GUARD_OPTIONS))
+    others = [option for option in member.options if not (option in guards and is_ours(member, option))]
+    return unit_options.in_messages(others, (*member.log.systemd, *member.complaints))
+
+
+def _notable_options(member: HostEvidence, *, compared: bool) -> list[UnitOption]:
+    """Select the options that the messages concern. If no other unit can be compared, add all that confine etcd."""
+    options = concerned_options(member)
+    options += filter(None, (restricting_option(member, state.path) for state in member.paths))
+    if _DENIED in _all_messages(member):
+        options += unit_options.with_names(member.options, ("User",))
+    if not compared and fails_to_start(member.observed):
+        confining = unit_options.with_names(member.options, unit_options.CONFINING)
+        options += (option for option in confining if not is_ours(member, option))
+    return list(dict.fromkeys(options))
+
+
+def is_deployed(member: HostEvidence) -> bool:
+    config = member.observed.installed
+    return not (config and config.connect)  # only an attached member has `connect`
+
+
+def is_ours(member: HostEvidence, option: UnitOption) -> bool:
+    """Whether `deploy` has written the option."""
+    return option.file == Layout.UNIT and is_deployed(member)
+
+
+def _is_only_in_our_units(name: str, members: Iterable[HostEvidence]) -> bool:
+    """Whether only `deploy` has set this option, to guard the first start. Members that joined later lack it."""
+    lines = ((member, option) for member in members for option in member.options if option.name == name)
+    return name in _GUARD_OPTIONS and all(is_ours(*line) for line in lines)
+
+
+def _describe_option(member: HostEvidence, working: Sequence[HostEvidence], name: str) -> str:
+    others = ", ".join(other.node for other in working)
+    usual = unit_options.values_of(working[0].options, name)
+    own = [option for option in member.options if option.name == name]
+    own_values = unit_options.values_of(own, name)
+    only_there = sorted(usual - own_values)
+    if added := [option for option in own if option.value in own_values - usual]:
+        there = f"{' '.join(only_there)} on {others}" if only_there else f"not on {others}"
+        return f"{join_words(map(str, added))}   ({added[0].place}; {there})"
+    return f"no {name}={' '.join(only_there)}   (set on {others})"
+
+
+def _settings(member: HostEvidence, working: Sequence[HostEvidence]) -> Iterator[str]:
+    setup = member.setup
+    others = [other.setup for other in working if other.setup]
+    if setup is None:
+        return
+    is_past_first_start = member.observed.data is Data.MEMBER or is_deployed(member)
+    for flag in differences.odd_flags(setup, others):
+        if not (is_past_first_start and flag in _ONLY_AT_FIRST_START):
+            yield differences.describe(setup, others, [flag])

@@ -1,0 +1,80 @@
+"""Select the messages of systemd and etcd that `status` shows from a member's last start. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from itertools import takewhile
+
+from ....observed.diagnosis.journal_lines import (
+    FATAL,
+    Line,
+    could_not_run,
+    format_line,
+    has_ended,
+    last_starts,
+    systemd_lines,
+)
+from ....observed.diagnosis.log_reader import NORMAL_STOP_ERRORS, SHOWN, frequent_complaints, without_numbers
+from ....observed.diagnosis.start_obstacles import fails_to_start
+from ....observed.state import HostState
+
+_START_WARNINGS = re.compile(
+    "on single port|not cryptographically signed|check file permission|[Dd]eprecated"
+)
+"""Warnings that etcd logs at normal starts."""
+
+
+@dataclass(frozen=True)
+class Excerpt:
+    """The messages of systemd and etcd about the last start."""
+
+    systemd: tuple[str, ...] = ()
+    etcd: tuple[str, ...] = ()
+    could_not_run: bool = False
+    """Whether that start has ended before etcd's program ran."""
+
+
+def excerpt(journal: Sequence[str], host: HostState) -> Excerpt:
+    """Select the messages of the running start, or of the last failed one if no later start has got further."""
+    starts = last_starts(journal)  # the lines of each start, the newest first
+    has_failed = fails_to_start(host)
+    newest = starts[0]
+    lines = next(filter(has_ended, starts), newest) if has_failed else newest
+    of_systemd = {format_line(line) for start in starts for line in start if line.by_systemd}
+    decisive = []  # etcd's lines from which the diagnosis has recognised the failure
+    if host.failure and (has_failed or not host.failure.ended):  # a past exit counts only if starts fail
+        decisive = [text for text in host.failure.lines if text not in of_systemd]
+    stopped_cleanly = host.unit.stopped_cleanly and not has_failed
+    return Excerpt(
+        systemd=tuple(map(format_line, systemd_lines(lines)[: SHOWN + 1])),
+        etcd=() if stopped_cleanly else tuple(_words_of_etcd(lines, decisive, host)),
+        could_not_run=has_failed and could_not_run(lines),
+    )
+
+
+def _words_of_etcd(start: Sequence[Line], decisive: list[str], host: HostState) -> list[str]:
+    """Select the fatal line, or else the most frequent errors, or else the last words before an exit."""
+    own = [line for line in start if not line.by_systemd]
+    is_understood = host.failure and host.failure.means
+    if fatal := [line for line in own if line.level in FATAL]:
+        earlier = [] if is_understood else _first_error(own)
+        return [*earlier, *(decisive or [format_line(fatal[-1])])]
+    complaints = frequent_complaints(own, start[-1].at if has_ended(start) else host.clock)
+    frequent = [each for each in complaints if not _START_WARNINGS.search(each.text)][:SHOWN]
+    already_shown = {without_numbers(each.text) for each in frequent}
+    messages = [text for text in decisive[-1:] if without_numbers(text) not in already_shown]
+    messages += (str(each) if each.count > 1 else each.text for each in frequent)
+    unstructured = [format_line(line) for line in own if not line.level] if has_ended(start) else []
+    return messages[:SHOWN] or unstructured[-1:]
+
+
+def _first_error(lines: Sequence[Line]) -> list[str]:
+    """Select the first error before the fatal one, which may be only its consequence."""
+    fatal_errors = [line.fields.get("error") for line in lines if line.level in FATAL]
+    for line in takewhile(lambda line: line.level not in FATAL, lines):
+        is_routine = _START_WARNINGS.search(line.summary) or NORMAL_STOP_ERRORS.search(line.summary)
+        if line.fields.get("error") not in (None, *fatal_errors) and line.level != "info" and not is_routine:
+            return [format_line(line)]
+    return []

@@ -1,0 +1,88 @@
+"""Give `status` the evidence (what systemd, etcd's log and the settings say) on members that do not serve. Only observes."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from ....desired.inventory.abilities import is_managed
+from ....engine.session.session import Session
+from ....observed.diagnosis.data_loss import describe_damage
+from ....observed.diagnosis.finding import Clue, Layer, StatusFinding
+from ....observed.diagnosis.start_obstacles import obstacles
+from ....observed.state import ClusterState, HostState
+from ....values.codes import Coded
+from . import gather
+from .causes import cause_in, doubts_account
+from .clues import clues
+from .gather import HostEvidence
+
+
+@dataclass(frozen=True)
+class StatusEvidence:
+    """What was seen on the hosts of the members that do not serve, or miss a peer."""
+
+    clues: Mapping[str, tuple[Clue, ...]] = field(default_factory=dict)
+    causes: tuple[StatusFinding, ...] = ()
+    not_serving: Collection[str] = ()
+
+    def added_to(self, findings: Sequence[StatusFinding]) -> tuple[StatusFinding, ...]:
+        """Put each member's evidence into the first finding about it.
+
+        A member that only waits for the others has no finding. The first one's evidence goes to the finding on why it waits.
+        """
+        named = {node for finding in findings for node in finding.nodes}
+        waiting = [node for node in self.not_serving if node not in named]
+        unused_clues = dict(self.clues)
+        completed = []
+        for finding in findings:
+            nodes = [node for node in finding.nodes if node in unused_clues]
+            if not nodes and _keeps_others_waiting(finding):
+                nodes = [node for node in waiting if node in unused_clues]
+            evidence = [unused_clues.pop(node) for node in nodes]
+            omits_node = nodes and not finding.advice.startswith((f"{nodes[0]} ", f"{nodes[0]}:"))
+            where = (Clue("seen on", nodes[0]),) if omits_node else ()
+            completed.append(replace(finding, evidence=(*where, *evidence[0])) if nodes else finding)
+        return tuple(completed)
+
+
+def _keeps_others_waiting(finding: StatusFinding) -> bool:
+    is_lost_quorum = finding.layer == Layer.MEMBER and finding.advice.code == "no-quorum"
+    return finding.layer is Layer.CONNECTION or is_lost_quorum
+
+
+def read_evidence(session: Session, state: ClusterState, suspects: Collection[str]) -> StatusEvidence:
+    """Read all members, to compare the suspects with those that work. A host that fails meanwhile is left out."""
+
+    def read(observed: HostState) -> HostEvidence:
+        host = session.fleet.hosts[observed.node]
+        setup = session.observer.member_setup(observed.node, observed)
+        read_member = gather.read_failing if observed.node in suspects else gather.read_working
+        member = read_member(host, observed, setup)
+        if not any(member.flags):  # the flags in our unit's file; if there are any, they count
+            return member
+        with_unit_flags = replace(observed, unit=replace(observed.unit, flags=member.flags))
+        return replace(member, setup=session.observer.member_setup(observed.node, with_unit_flags))
+
+    installed = {name: host for name, host in state.hosts.items() if host.installed}
+    members, _ = session.fleet.ask(installed, read, "read the evidence")
+    working = [member for name, member in members.items() if name not in suspects]
+    by_node = {name: clues(member, working) for name, member in members.items() if name in suspects}
+    failing = [member for _, member in sorted(members.items()) if not member.observed.health.ok]
+    return StatusEvidence(by_node, tuple(_causes(session, failing)), [member.node for member in failing])
+
+
+def _causes(session: Session, members: Sequence[HostEvidence]) -> Iterator[StatusFinding]:
+    """Yield the causes in the evidence, except where another rule has better advice.
+
+    Another rule has it if a setting or damaged data forbids the start, or if our own installation has a known fault.
+    """
+    for member in members:
+        host = member.observed
+        has_own_rule = obstacles(host) or (member.log.could_not_run and host.failure and host.failure.kind)
+        is_left_to_rule = has_own_rule and is_managed(session.cluster) and not doubts_account(member)
+        if host.overrides or describe_damage(host) or is_left_to_rule:  # overrides: unsafe settings
+            continue
+        if cause := cause_in(member):
+            advice = Coded("unhealthy", f"{member.node}: {cause.symptom}").with_fix(cause.fix)
+            yield StatusFinding(advice, Layer.SYSTEMD, cause.basis, (member.node,))

@@ -1,0 +1,163 @@
+"""What a member's journal says of elections, restarts, slow work and rejected clients. A script on the host greps it."""
+
+from __future__ import annotations
+
+import enum
+import math
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from ... import scripts
+from ...observed.diagnosis import journal_lines
+from ...observed.member.log_entry import LogEntry
+from ...observed.member.log_secrets import without_secrets
+from ...remote.host import Command, Host
+from ...remote.runners import OUR_UNIT, Runner, Unit
+from ...values import untrusted
+from . import plain_log
+
+SECONDS = 5
+"""The time limit for reading a journal. Older lines, which are not reached in that time, are left out."""
+LINES = 5000
+"""How many lines are read of a log that is not in the journal, and so is filtered on this computer."""
+_LINE = re.compile(r"([0-9]{1,10}\.[0-9]{6}) \S+ (\S+?)\[[0-9]+\]: (.*)")  # TIME HOST PROGRAM[PID]: MESSAGE
+_DURATION = re.compile(r"([0-9]{1,12}(?:\.[0-9]{1,9})?)(h|ms|m|s|µs|ns)")
+_UNITS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "µs": 1e-6, "ns": 1e-9}
+
+
+class EventKind(enum.Enum):
+    """An event, by the text that etcd 3.4 to 3.7 or systemd writes for it."""
+
+    LATE_HEARTBEAT = "leader failed to send out heartbeat on time"
+    SLOW_SYNC = "slow fdatasync"
+    SLOW_APPLY = "apply request took too long"
+    SLOW_REQUEST = "request stats"
+    ELECTED = " elected leader "
+    LEADER_CHANGED = " changed leader from "
+    TRANSFERRED = "received MsgTimeoutNow"
+    CAMPAIGN = " is starting a new election"
+    STEPPED_DOWN = " stepped down to follower"
+    PEER_LOST = "peer became inactive"
+    PEER_BACK = "peer became active"
+    REJECTED = "rejected connection"
+    """Left out if the connection has only opened and closed, or if etcd says that it was to the peer port."""
+    LOGIN_FAILED = "invalid authentication was requested"
+    WRITE_DENIED = "failed to apply request"
+    """Counts only if etcd's auth has denied the request."""
+    GATEWAY_FAILED = "grpc: addrConn.createTransport failed"
+    """etcd's own JSON gateway could not connect to it. gRPC writes no JSON."""
+    SERVER_STARTS = "starting an etcd server"
+    SIGNAL = "received signal; shutting down"
+    PLAIN_SIGNAL = " signal, shutting down..."
+    """From the default logger of 3.4, which writes no JSON."""
+    STARTING = "Starting "
+    STOPPING = "Stopping "
+    EXITED = "Main process exited"
+    TIMED_OUT = "Failed with result 'timeout'"
+    OUT_OF_MEMORY = "Failed with result 'oom-kill'"
+
+
+SLOW = (EventKind.LATE_HEARTBEAT, EventKind.SLOW_SYNC, EventKind.SLOW_APPLY)
+SIGNALS = (EventKind.SIGNAL, EventKind.PLAIN_SIGNAL)
+_PLAIN_SIGNAL = re.compile(rf"(pkg/osutil: )?received \w+{re.escape(EventKind.PLAIN_SIGNAL.value)}")
+_OF_SYSTEMD = (
+    EventKind.STARTING,
+    EventKind.STOPPING,
+    EventKind.EXITED,
+    EventKind.TIMED_OUT,
+    EventKind.OUT_OF_MEMORY,
+)
+_ONLY_CLOSED = ("EOF", "read tcp ", "write tcp ")
+"""The errors of a connection that has only opened and closed. A load balancer's checks cause them all day long."""
+_DENIALS = ("auth: permission denied", "auth: user name is empty")
+_TEXTS = (
+    *(f"!{EventKind.REJECTED.value}&{error}" for error in _ONLY_CLOSED),
+    *(f"{EventKind.WRITE_DENIED.value}&{error}" for error in _DENIALS),
+    *(kind.value for kind in EventKind if kind is not EventKind.WRITE_DENIED),
+    *plain_log.TEXTS,
+)
+"""What `diagnose/log.sh` looks for. `A&B` matches a line that has both texts, and a leading `!` drops such a line."""
+
+
+@dataclass(frozen=True)
+class LogEvent:
+    """One line. `at` is in seconds since 1970."""
+
+    at: float
+    kind: EventKind
+    text: str = ""
+    fields: Mapping[str, object] = field(default_factory=dict)
+
+    def get(self, name: str) -> str:
+        """Return a field as one short line; empty if it is missing."""
+        return untrusted.line(self.fields.get(name, ""), 400)
+
+    @property
+    def seconds(self) -> float:
+        """How long the slow work took."""
+        took = self.get("took") or self.get("exceeded-duration") or self.get("time spent")
+        return sum(float(count) * _UNITS[unit] for count, unit in _DURATION.findall(took))
+
+
+@dataclass(frozen=True)
+class Log:
+    """Events, oldest first. If one kind is very frequent, the host sends only some of its lines."""
+
+    events: tuple[LogEvent, ...] = ()
+    complete_since: float = 0.0
+    """Older events may be missing. Infinite if nothing could be read."""
+
+    def of(self, *kinds: EventKind) -> list[LogEvent]:
+        return [event for event in self.events if event.kind in kinds]
+
+
+def read(host: Host, since: int, runner: Runner = OUR_UNIT) -> Log:
+    """Read the last `since` seconds of a member's log."""
+    if not isinstance(runner, Unit):
+        lines = list(filter(None, map(journal_lines.parse, runner.log(host, LINES, since=since))))
+        events = filter(None, (_event_at(line.at, line.text, systemd=False) for line in lines))
+        return Log(tuple(events), complete_since=lines[0].at if len(lines) == LINES else 0.0)
+    words = (str(since), str(SECONDS), "|".join(_TEXTS), runner.name)
+    command = Command(
+        scripts.load("status/diagnose/log"), words, "read etcd's log", writes=False, timeout=SECONDS + 3
+    )
+    return parse(untrusted.unpack_text(host.run(command).stdout))
+
+
+def parse(text: str) -> Log:
+    """Read the output of `diagnose/log.sh`; lines that are no event are skipped."""
+    events = filter(None, map(_event, reversed(text.split("\n"))))
+    cut = re.search(r"^incomplete before ?(.*)$", text, re.M)  # the script has left out older lines
+    complete_since = (untrusted.seconds(cut[1]) or math.inf) if cut else 0.0
+    return Log(tuple(sorted(events, key=lambda event: event.at)), complete_since)
+
+
+def _event(line: str) -> LogEvent | None:
+    match = _LINE.fullmatch(line)
+    if not match:
+        return None
+    at, program, text = match.groups()
+    return _event_at(float(at), without_secrets(text), systemd=program == "systemd")
+
+
+def _event_at(at: float, text: str, *, systemd: bool) -> LogEvent | None:
+    """Recognise an event by its message alone: a client's key in the other fields could contain any of our texts."""
+    entry = plain_log.to_structured(LogEntry.read(text))
+    if _PLAIN_SIGNAL.fullmatch(entry.text):
+        return LogEvent(at, EventKind.PLAIN_SIGNAL)
+    if EventKind.GATEWAY_FAILED.value in entry.text:
+        return LogEvent(at, EventKind.GATEWAY_FAILED)
+    for kind in EventKind:
+        has_right_author = systemd if kind in _OF_SYSTEMD else bool(entry.fields)  # only etcd logs fields
+        if kind.value in entry.text and has_right_author:
+            event = LogEvent(at, kind, untrusted.line(entry.text, 200), entry.fields)
+            return None if _is_left_out(event) else event
+    return None
+
+
+def _is_left_out(event: LogEvent) -> bool:
+    error = event.get("error")
+    if event.kind is EventKind.REJECTED:
+        return "peer endpoint" in event.text or any(text in error for text in _ONLY_CLOSED)
+    return event.kind is EventKind.WRITE_DENIED and error not in _DENIALS

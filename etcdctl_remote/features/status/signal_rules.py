@@ -1,0 +1,201 @@
+"""Recognise from its log that something keeps telling etcd to stop, and say where to look for the sender. Pure.
+
+People and our own tasks stop etcd too. So a stop through systemd, kubelet or a container engine counts only after our
+last task on that host, and only if it repeats (a *loop*). A signal straight to a unit's process is never from our tasks.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+
+from ...observed.state import HostState
+from ...remote.runners import Runner, StaticPod, Unit
+from ...values.quantities import pluralize, seconds
+from .log_events import SIGNALS, EventKind, Log
+
+WINDOW = 1200
+"""Seconds of the log that are read. kubelet waits up to five minutes before each start."""
+SAME_STOP = 2.0
+"""Seconds by which systemd's and etcd's lines about one stop may lie apart."""
+STOPS_IN_A_LOOP = 6
+"""This many stops count as a loop, even at irregular intervals."""
+_ENDED_BY_SIGNAL = ("status=143", "status=15/TERM", "status=130", "status=2/INT")  # SIGTERM, SIGINT
+
+
+@dataclass(frozen=True)
+class Kubelet:
+    """How often kubelet has restarted etcd, and the cgroup drivers of kubelet and containerd; empty if unknown."""
+
+    restarts: int = 0
+    driver: str = ""
+    containerd_driver: str = ""
+
+
+@dataclass(frozen=True)
+class StopEvidence:
+    """What is known about the stops of one member. All times are by its host's clock."""
+
+    host: HostState
+    runner: Runner
+    log: Log
+    excused_until: float = 0.0
+    """The time before which a stop may come from a task of ours, or from a reboot."""
+    kubelet: Kubelet = Kubelet()
+
+    def times(self, *kinds: EventKind) -> list[float]:
+        return [event.at for event in self.log.of(*kinds) if event.at > self.excused_until]
+
+
+@dataclass(frozen=True)
+class ToldToStop:
+    """The finding that something keeps stopping a member. `symptom` is worded to follow the member's name."""
+
+    symptom: str
+    fix: str
+
+
+def told_to_stop(evidence: StopEvidence) -> ToldToStop | None:
+    """Say what keeps stopping the member; None if nothing does, or if the stops have ended."""
+    runner = evidence.runner
+    if isinstance(runner, StaticPod):
+        return _by_kubelet(evidence, runner)
+    if isinstance(runner, Unit):
+        return _by_signal(evidence) or _by_systemd(evidence)
+    return _by_engine(evidence, runner)
+
+
+def _by_signal(evidence: StopEvidence) -> ToldToStop | None:
+    """Find signals that were sent to etcd directly.
+
+    One is enough if it explains why etcd is down: with `Restart=on-failure`, systemd does not start etcd again.
+    """
+    stops = list(_direct_signals(evidence.log))
+    if not stops or _crashed_or_stopped_since(evidence.log, stops[-1]):
+        return None
+    if evidence.host.unit.running and not _stops_continue(evidence.host, stops):
+        return None
+    last_but_one = min(stops[-2:])  # the only stop, if there is just one
+    if any(event.at >= last_but_one for event in evidence.log.of(EventKind.TIMED_OUT)):
+        return _by_timeout(evidence, stops)
+    return ToldToStop(
+        f"{_how_often(evidence.host, stops)}, by a signal that did not come from systemctl",
+        f"look on {evidence.host.node} for a cron job, timer or watchdog that kills etcd. "
+        f"{_advise_journal(stops[-1])}",
+    )
+
+
+def _by_timeout(evidence: StopEvidence, stops: Sequence[float]) -> ToldToStop | None:
+    """Report stops after a timeout, but only for a healthy member. For an unhealthy one, `status` quotes systemd anyway."""
+    if not evidence.host.health.ok:
+        return None
+    return ToldToStop(
+        f"{_how_often(evidence.host, stops)}, by systemd after a timeout",
+        f"check Type, TimeoutStartSec and RuntimeMaxSec in {evidence.runner}",
+    )
+
+
+def _by_systemd(evidence: StopEvidence) -> ToldToStop | None:
+    stops = evidence.times(EventKind.STOPPING)
+    if not (_is_loop(stops) and _stops_continue(evidence.host, stops)):
+        return None
+    return ToldToStop(
+        f"{_how_often(evidence.host, stops)}, through systemd",
+        f"look on {evidence.host.node} for a cron job, timer or configuration manager that restarts {evidence.runner}, "
+        f"or a unit that it depends on. {_advise_journal(stops[-1])}",
+    )
+
+
+def _by_engine(evidence: StopEvidence, container: Runner) -> ToldToStop | None:
+    stops = evidence.times(*SIGNALS)
+    if not (_is_loop(stops) and _stops_continue(evidence.host, stops)):
+        return None
+    return ToldToStop(
+        _how_often(evidence.host, stops),
+        f"look on {evidence.host.node} for a health check, cron job or timer that restarts {container}. "
+        f"{_advise_journal(stops[-1])}",
+    )
+
+
+def _by_kubelet(evidence: StopEvidence, pod: StaticPod) -> ToldToStop | None:
+    """kubelet deletes all but the last logs. So a loop shows as a short run that a signal ended, after other restarts."""
+    stops = evidence.times(*SIGNALS)
+    restarts = evidence.kubelet.restarts
+    if pod.stopped or not stops or restarts < 2:
+        return None
+    starts = evidence.times(EventKind.SERVER_STARTS)
+    starts_before_stop = [at for at in starts if at < stops[-1]]
+    running = evidence.host.unit.running
+    # There is no loop to show if the stopped run's start is unknown, or if a later run has ended without a signal.
+    if not starts_before_stop or (not running and starts[-1] > stops[-1]):
+        return None
+    if running and not _stops_continue(evidence.host, (starts_before_stop[-1], stops[-1])):
+        return None
+    return ToldToStop(
+        f"was told to stop {pluralize(len(stops), 'time')} in the logs that kubelet has kept, last after running for "
+        f"{seconds(stops[-1] - starts_before_stop[-1])}, and was restarted {restarts} times",
+        f"{_advise_drivers(evidence)}. {_advise_probe(pod)}. {_advise_journal(stops[-1])}",
+    )
+
+
+def _advise_drivers(evidence: StopEvidence) -> str:
+    kubelet = evidence.kubelet
+    if not (kubelet.driver and kubelet.containerd_driver):
+        return "check that kubelet and the container runtime have the same cgroup driver"
+    if kubelet.driver == kubelet.containerd_driver:
+        return f"kubelet and containerd are both set to the cgroup driver {kubelet.driver}, as they must be"
+    setting = "true" if kubelet.driver == "systemd" else "false"
+    return (
+        f"the cgroup drivers differ, which makes kubelet stop pods: kubelet is set to {kubelet.driver}, and containerd to "
+        f"{kubelet.containerd_driver}. Set SystemdCgroup = {setting} among runc's options in /etc/containerd/config.toml, "
+        f"then run `sudo systemctl restart containerd kubelet` on {evidence.host.node}"
+    )
+
+
+def _advise_probe(pod: StaticPod) -> str:
+    if not pod.probes:
+        return f"{pod.manifest} has no probe that would stop etcd"
+    return f"kubelet stops etcd when a probe in {pod.manifest} fails: check {' and '.join(pod.probes)}"
+
+
+def _advise_journal(at: float) -> str:
+    return f"`sudo journalctl --since @{at - 5:.0f} --until @{at + 1:.0f}` there shows what ran before the last stop"
+
+
+def _direct_signals(log: Log) -> Iterator[float]:
+    """Yield the time of each signal for which systemd has logged no "Stopping" since the previous signal."""
+    announced = [event.at for event in log.of(EventKind.STOPPING)]
+    for previous, at in pairwise((-math.inf, *(event.at for event in log.of(*SIGNALS)))):
+        earliest = min(previous + SAME_STOP, at - SAME_STOP)  # skip the previous signal's own "Stopping"
+        if not any(earliest < announcement <= at + SAME_STOP for announcement in announced):
+            yield at
+
+
+def _crashed_or_stopped_since(log: Log, after: float) -> bool:
+    later = (event for event in log.of(EventKind.EXITED, EventKind.STOPPING) if event.at > after)
+    by_signal = (any(status in event.text for status in _ENDED_BY_SIGNAL) for event in later)
+    return not all(by_signal)
+
+
+def _is_loop(stops: Sequence[float]) -> bool:
+    """Whether the stops are many, or regular. A person restarts etcd a few times too, but not at equal intervals."""
+    if len(stops) < 3:
+        return False
+    first, second, third = stops[-3:]
+    return len(stops) >= STOPS_IN_A_LOOP or math.isclose(second - first, third - second, rel_tol=0.1)
+
+
+def _stops_continue(host: HostState, moments: Sequence[float]) -> bool:
+    """Whether the stops continue. They count as ended once etcd was left alone for twice their recent interval."""
+    intervals = [later - earlier for earlier, later in pairwise(moments[-3:])]
+    calm = host.clock - moments[-1]
+    if host.unit.running and host.unit.age is not None:
+        calm = min(calm, host.unit.age)
+    return bool(intervals) and calm < 2 * max(intervals)
+
+
+def _how_often(host: HostState, stops: Sequence[float]) -> str:
+    span = seconds(max(host.clock, stops[-1]) - stops[0])
+    return f"was told to stop {pluralize(len(stops), 'time')} in the last {span}"
