@@ -17,8 +17,8 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.features.auth.steps import ChangeAuth
 from etcdctl_remote.features.backups.steps.schedule import TakeBackup
 from etcdctl_remote.features.clients.steps import Reload, WriteClientFiles
+from etcdctl_remote.features.team.steps import ShareStore
 from etcdctl_remote.observed.host.file_state import PathState
-from etcdctl_remote.plan.steps.sharing import ShareStore
 from etcdctl_remote.remote.host import Command
 from tests.simulation.accounts import accounts_in
 from tests.simulation.cluster import ClusterWorld
@@ -138,7 +138,7 @@ class SiteHost(NamedHost):
         answers = {
             "observe/owner": self._owner,
             "record/read": self._read_record,
-            "record/write": lambda *arguments: self._write_record(stdin, *arguments),
+            "team/write": lambda *arguments: self._write_record(stdin, *arguments),
             "clients/observe": self._client_files,
             "patroni/patroni": lambda: "patroni 4.1.3",
             "backups/list": self._schedule,

@@ -14,10 +14,10 @@ from ...engine.change import ChangeRun, Part
 from ...engine.session.progress import LAPTOP
 from ...engine.session.session import Session
 from ...plan.step import Plan, Stage
-from ...plan.steps.sharing import ShareStore
 from ...remote.host import Host
 from ...remote.this_computer import ThisComputer
 from ...values import untrusted
+from .steps import ShareStore
 
 
 class RecipientsPart(Part):

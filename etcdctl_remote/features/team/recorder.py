@@ -308,9 +308,7 @@ class Recorder:
         def write(host: Host) -> tuple[Record, WorkLog]:
             text = records[host.name].encode(log)
             values = link, Layout.LAST_CHANGE, state, str(len(text))
-            command = Command(
-                scripts.load("record/write"), values, about="record the change", timeout=SECONDS
-            )
+            command = Command(scripts.load("team/write"), values, about="record the change", timeout=SECONDS)
             host.run(command, text.encode())
             return records[host.name], log
 

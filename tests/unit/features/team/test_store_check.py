@@ -38,7 +38,7 @@ def assert_outdated(
         folder.session(hosts=hosts)
 
 
-@runs("record/read", "record/write")
+@runs("record/read", "team/write")
 def test_a_restart_from_the_old_copy_does_not_make_it_current(first, old):
     first.renew()
     with old.recording_change(upkeep_policy("restart")) as session:

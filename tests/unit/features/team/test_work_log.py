@@ -50,7 +50,7 @@ def unfinished(folder, hosts=NODES):
     return [work.by.task for work in folder.session(STATUS, hosts).records.unfinished]
 
 
-@runs("record/read", "record/write")
+@runs("record/read", "team/write")
 def test_work_stays_until_one_host_has_its_end(folder):
     begin(folder)
     complete(folder, RESTART)

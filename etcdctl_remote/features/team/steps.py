@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
+from ...plan.step import Progress
 from ...remote.host import Host
-from ..step import Progress
 
 
 @dataclass(frozen=True)
