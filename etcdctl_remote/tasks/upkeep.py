@@ -100,8 +100,8 @@ def alarms_list(context: Context, inventory: str = "", output: str = "text") -> 
 
     Example: `etcdctl-remote alarms`
     """
-    from ..console.views.alarms import alarms_document, alarms_table
-    from ..features.status.alarms import alarms as operation
+    from ..features.upkeep.alarms import alarms as operation
+    from ..features.upkeep.views import alarms_document, alarms_table
 
     alarms = look("alarms", operation, inventory, output)
     screen(output).result(alarms_table(alarms), alarms_document(alarms))

@@ -14,13 +14,7 @@ from typing import Any
 
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import CommandFailed
-from etcdctl_remote.observed.member.member_state import Endpoint
-from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.plan.events import StepDone
-from etcdctl_remote.plan.journal import Journal
-from etcdctl_remote.plan.journal_entries import journal_path
-from etcdctl_remote.plan.step import Plan, Step
-from etcdctl_remote.plan.steps.upkeep import (
+from etcdctl_remote.features.upkeep.steps.upkeep import (
     Compact,
     Defragment,
     DisarmAlarms,
@@ -28,6 +22,12 @@ from etcdctl_remote.plan.steps.upkeep import (
     RaiseCorruptAlarm,
     RemoveCopies,
 )
+from etcdctl_remote.observed.member.member_state import Endpoint
+from etcdctl_remote.observed.state import ClusterState
+from etcdctl_remote.plan.events import StepDone
+from etcdctl_remote.plan.journal import Journal
+from etcdctl_remote.plan.journal_entries import journal_path
+from etcdctl_remote.plan.step import Plan, Step
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Result
 from tests.simulation.cluster import ClusterWorld

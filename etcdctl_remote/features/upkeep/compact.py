@@ -27,9 +27,9 @@ from ...plan.events import AtRevision
 from ...plan.requests.choice import member_api
 from ...plan.requests.interface import COMPACTED, Requests
 from ...plan.step import Fact, LossNote, Plan, Stage
-from ...plan.steps.upkeep import Compact
 from ...values.dangers import Circumstance, Danger
 from . import revision_times
+from .steps.upkeep import Compact
 
 COMPACTION_KEY = "compact_rev_key"
 """The key through which kube-apiservers coordinate their compactions."""

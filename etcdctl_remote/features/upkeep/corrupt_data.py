@@ -20,10 +20,10 @@ from ...observed.member.member_state import CORRUPT, NO_ID
 from ...observed.rows import alarms_by_member
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
-from ...plan.steps.upkeep import RaiseCorruptAlarm
 from ..compare.compare import compare_hashes, compare_serving
 from ..compare.comparison import Comparison, advise_replacement
 from ..compare.refusals import refusal
+from .steps.upkeep import RaiseCorruptAlarm
 
 
 def refuse_different(session: Session, consent: Consent, state: ClusterState) -> str:

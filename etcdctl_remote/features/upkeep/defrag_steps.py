@@ -18,7 +18,6 @@ from ...engine.rollout.restart_member import hand_over_stages, order
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed, Problem, Refused, gather
-from ...observed.data.database_copies import DatabaseCopies, find_copies
 from ...observed.diagnosis.data_loss import rescue_commands, runs_without_data, runs_without_data_advice
 from ...observed.diagnosis.remedies import Remedy, wording_on
 from ...observed.state import ClusterState, HostState
@@ -27,11 +26,12 @@ from ...plan.events import Defragmented, Event, StepDone, broadcast
 from ...plan.permit import limit_risks, planned_permit
 from ...plan.quorum_gate import Act, Intent, Risk
 from ...plan.step import Plan, Stage
-from ...plan.steps.upkeep import Defragment, RemoveCopies
 from ...remote.runners import StaticPod
 from ...values.quantities import seconds, size
 from . import defrag_time
+from .database_copies import DatabaseCopies, find_copies
 from .defrag_time import Measurement
+from .steps.upkeep import Defragment, RemoveCopies
 
 CATCH_UP_SECONDS = 120.0  # how long a member may take to catch up afterwards
 

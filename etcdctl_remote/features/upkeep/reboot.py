@@ -31,15 +31,15 @@ from ...engine.rollout.restart_member import order, refuse_obstacles, restart_st
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...errors import Problem, Refused, mark_unchanged
-from ...observed.host.boot import Boot, read_boot
 from ...observed.state import ClusterState
 from ...plan import conditions
 from ...plan.permit import planned_permit
 from ...plan.quorum_gate import Act, Intent
 from ...plan.step import Fact, PlainLines, Plan, Stage
 from ...plan.steps.node import StartEtcd
-from ...plan.steps.reboot import Reboot, RunCommand, StopForReboot, stay_stopped
 from ..deploy.restart import refuse_too_few, refuse_unfit
+from .boot import Boot, read_boot
+from .steps.reboot import Reboot, RunCommand, StopForReboot, stay_stopped
 
 _WHAT_FOLLOWS = (
     "a member that was stopped starts by itself, once your command or the reboot has ended. A new run takes every host "

@@ -36,12 +36,12 @@ from ...observed.state import ClusterState, Data
 from ...plan.permit import Permit, risks
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Fact, Plan, Stage
-from ...plan.steps.upkeep import DisarmAlarms, ProveWrites
 from ...values.dangers import Circumstance, Danger
 from ...values.quantities import size
 from . import compact, defrag_steps
 from .corrupt_data import refuse_different
 from .defrag_steps import DefragLimits, DefragState
+from .steps.upkeep import DisarmAlarms, ProveWrites
 
 DISARM_DEADLINE = 10.0
 """Seconds to wait until no member reports an alarm."""

@@ -9,7 +9,6 @@ from pathlib import Path
 from etcdctl_remote.console.run import plans
 from etcdctl_remote.console.run.copies import copies_table
 from etcdctl_remote.console.terminal.style import plain
-from etcdctl_remote.console.views import alarms
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
@@ -38,7 +37,6 @@ from etcdctl_remote.features.members.members import MemberRow, Members
 from etcdctl_remote.features.releases import views as versions
 from etcdctl_remote.features.releases.newer_patches import PublishedPatches
 from etcdctl_remote.features.releases.versions import NodeVersion, Versions
-from etcdctl_remote.features.status.alarms import Alarms
 from etcdctl_remote.features.status.may import GateAnswer
 from etcdctl_remote.features.status.overview import Summary
 from etcdctl_remote.features.status.report import Status
@@ -47,6 +45,8 @@ from etcdctl_remote.features.status.views import audit, may, overview, reports, 
 from etcdctl_remote.features.status.views.health import health_table
 from etcdctl_remote.features.status.watch.timeline import Counters, MemberReading
 from etcdctl_remote.features.status.watch.watch import Watch
+from etcdctl_remote.features.upkeep import views as alarms
+from etcdctl_remote.features.upkeep.alarms import Alarms
 from etcdctl_remote.observed.certificates.report_model import CertReport, Flaw, Row, Validity
 from etcdctl_remote.observed.data.copies import CopyKind, DataCopy, rank
 from etcdctl_remote.observed.diagnosis.finding import Layer, seen_findings

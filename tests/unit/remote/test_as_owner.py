@@ -243,7 +243,7 @@ def test_free_space_is_read_below_a_closed_directory(data):
     (data / "member/snap").mkdir(parents=True)
     os.chown(data / "member", ETCD.pw_uid, ETCD.pw_gid)
     data.parent.chmod(0o700)
-    assert int(run(scripts.load("data/defrag_room"), data).stdout) > 0
+    assert int(run(scripts.load("upkeep/data/defrag_room"), data).stdout) > 0
 
 
 @runs("attach/copy_data", "attach/copy_data.owner")

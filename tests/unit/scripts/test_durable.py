@@ -28,7 +28,7 @@ NOTHING_TO_KEEP = {
     "lock/beside",
     "lock/hold",
     "lock/under",
-    "reboot/run",
+    "upkeep/reboot/run",
     "systemd/lint",
     # They work on temporary files, which a later run makes again.
     "attach/join.owner",

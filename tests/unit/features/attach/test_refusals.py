@@ -22,10 +22,10 @@ from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import BadInventory, Refused
 from etcdctl_remote.features.attach.installation.access import borrow
 from etcdctl_remote.features.upkeep.defrag_steps import refuse_beyond_probe
+from etcdctl_remote.features.upkeep.steps.upkeep import Defragment
 from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.pki.authority import Authority
-from etcdctl_remote.plan.steps.upkeep import Defragment
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.runners import KUBEADM_MANIFEST, StaticPod, Unit
 from etcdctl_remote.tasks.runner import open_session

@@ -14,9 +14,9 @@ import pytest
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.features.upkeep.defrag import Thresholds, defrag
 from etcdctl_remote.features.upkeep.defrag_steps import DefragLimits, observe_databases, steps
+from etcdctl_remote.features.upkeep.steps.upkeep import Defragment, RemoveCopies
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.plan.step import Plan
-from etcdctl_remote.plan.steps.upkeep import Defragment, RemoveCopies
 from tests.simulation.cluster import Crash
 from tests.simulation.consent import unattended_consent
 from tests.simulation.databases import Database, DatabaseWorld, add_databases, database_session

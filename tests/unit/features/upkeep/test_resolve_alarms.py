@@ -11,7 +11,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.errors import Failed, Refused
-from etcdctl_remote.features.status.alarms import alarms
+from etcdctl_remote.features.upkeep.alarms import alarms
 from etcdctl_remote.features.upkeep.defrag_steps import DefragLimits, DefragState
 from etcdctl_remote.features.upkeep.resolve_alarms import (
     find_alarm_case,

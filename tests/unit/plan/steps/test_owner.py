@@ -21,10 +21,10 @@ from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.host.spec import DirSpec
 from etcdctl_remote.engine.preflight import fsync
 from etcdctl_remote.errors import CommandFailed
-from etcdctl_remote.observed.data import database_copies
+from etcdctl_remote.features.upkeep import database_copies
+from etcdctl_remote.features.upkeep.steps.upkeep import RemoveCopies
 from etcdctl_remote.plan.steps.data import DeleteData, MoveAside
 from etcdctl_remote.plan.steps.node import Remove
-from etcdctl_remote.plan.steps.upkeep import RemoveCopies
 from etcdctl_remote.remote import files
 from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from ...features.status.alarms import Alarms
-from ..terminal.tables import Cell, Table
+from ...console.terminal.tables import Cell, Table
+from .alarms import Alarms
 
 HEADINGS = ("NODE", "MEMBER ID", "ALARM", "WHAT TO DO")
 

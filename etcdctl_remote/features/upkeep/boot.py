@@ -23,7 +23,7 @@ class Boot:
 
 def read_boot(host: Host, directories: tuple[str, ...] = ()) -> Boot:
     """Ask a host about its boot. Without etcd's data `directories` it is quick, but trust only `id` and `booting`."""
-    command = Command(scripts.load("reboot/look"), directories, "read the boot id", writes=False)
+    command = Command(scripts.load("upkeep/reboot/look"), directories, "read the boot id", writes=False)
     first, *lines = host.run(command).text.split("\n")
     in_memory = "filesystem tmpfs" in lines or "filesystem ramfs" in lines
     return Boot(

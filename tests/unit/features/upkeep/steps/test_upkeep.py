@@ -16,8 +16,8 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.errors import CommandFailed, Failed, Refused
-from etcdctl_remote.observed.data import database_copies
-from etcdctl_remote.plan.steps.upkeep import (
+from etcdctl_remote.features.upkeep import database_copies
+from etcdctl_remote.features.upkeep.steps.upkeep import (
     LOG,
     Compact,
     Defragment,
@@ -58,7 +58,7 @@ def run(step: Any) -> None:
     step.run(LOCAL_HOST, lambda done, total: None)
 
 
-@runs("data/defrag_room", "data/defrag_room.owner", "etcdctl/change")
+@runs("upkeep/data/defrag_room", "upkeep/data/defrag_room.owner", "etcdctl/change")
 def test_defrag_denied_by_auth_names_the_missing_root_role(etcdctl: MakeEtcdctl, tmp_path: Path) -> None:
     denial = "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
     json_log_line = f"""echo '{{"level":"warn","error":"{denial}"}}' >&2"""
@@ -85,7 +85,7 @@ def make_copy(data_dir: Path, name: str, size: int, age: float = 60) -> Path:
     return path
 
 
-@runs("data/remove_copies", "data/remove_copies.owner")
+@runs("upkeep/data/remove_copies", "upkeep/data/remove_copies.owner")
 def test_only_old_and_unopened_database_copies_are_removed(tmp_path: Path) -> None:
     data_dir = make_data_dir(tmp_path)
     old = make_copy(data_dir, "1", size=300)
@@ -120,7 +120,7 @@ def test_a_defragmentation_looks_for_room_first(tmp_path: Path, etcdctl: MakeEtc
     assert calls(tmp_path) == ["--command-timeout=3600s defrag"]
 
 
-@runs("data/sync_database", "data/sync_database.owner")
+@runs("upkeep/data/sync_database", "upkeep/data/sync_database.owner")
 def test_a_directory_that_cannot_be_synced_fails_the_defragmentation(
     tmp_path: Path, etcdctl: MakeEtcdctl
 ) -> None:

@@ -26,7 +26,7 @@ class DatabaseCopies:
 def find_copies(host: Host, data: str) -> DatabaseCopies:
     """Ask a host; raises Failed if the answer cannot be read."""
     about = f"check free space in {data}"
-    text = host.run(Command(scripts.load("data/defrag_room"), (data,), about=about, writes=False)).text
+    text = host.run(Command(scripts.load("upkeep/data/defrag_room"), (data,), about=about, writes=False)).text
     try:
         free, *left = map(int, text.split())
     except ValueError as error:

@@ -6,19 +6,19 @@ from collections.abc import Callable
 from contextlib import closing
 from dataclasses import dataclass
 
-from ... import scripts
-from ...errors import CommandFailed, Failed, Refused, describe_error
-from ...etcd.api.gateway import ALARM, ERRORS, MemberApi
-from ...observed.data import database_copies
-from ...observed.host.unit_state import Client
-from ...observed.member.member_state import CORRUPT
-from ...remote.host import Command, Host
-from ...values.quantities import seconds, size
-from ..quorum_gate import Act, Intent
-from ..requests.choice import member_api
-from ..requests.interface import EXIT_ALARM_ACTIVE
-from ..step import Progress
-from ..traits import OnAnyMember
+from .... import scripts
+from ....errors import CommandFailed, Failed, Refused, describe_error
+from ....etcd.api.gateway import ALARM, ERRORS, MemberApi
+from ....observed.host.unit_state import Client
+from ....observed.member.member_state import CORRUPT
+from ....plan.quorum_gate import Act, Intent
+from ....plan.requests.choice import member_api
+from ....plan.requests.interface import EXIT_ALARM_ACTIVE
+from ....plan.step import Progress
+from ....plan.traits import OnAnyMember
+from ....remote.host import Command, Host
+from ....values.quantities import seconds, size
+from .. import database_copies
 
 LOG = 64 << 20
 """Bytes that etcd allocates for its next log file. This much must stay free beside a copy of the database."""
@@ -39,7 +39,7 @@ class RemoveCopies:
         return f"remove the files left by an interrupted defragmentation ({size(self.left)})"
 
     def run(self, host: Host, progress: Progress) -> None:
-        host.run(Command(scripts.load("data/remove_copies"), (self.data,), about=str(self)))
+        host.run(Command(scripts.load("upkeep/data/remove_copies"), (self.data,), about=str(self)))
 
 
 @dataclass(frozen=True)
@@ -74,7 +74,7 @@ class Defragment:
         member_api(host, self.client, "defragment").defragment()
         if self.sync:
             about = "sync the directory of the defragmented database"
-            host.run(Command(scripts.load("data/sync_database"), (self.data,), about=about))
+            host.run(Command(scripts.load("upkeep/data/sync_database"), (self.data,), about=about))
 
     def refuse_full(self, copies: database_copies.DatabaseCopies) -> None:
         """Refuse if the copy would not fit. etcd 3.4 would exit, and all versions leave half a copy on the full disk."""

@@ -7,9 +7,9 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 
-from ... import scripts
-from ...desired.layout import Layout
-from ...errors import (
+from .... import scripts
+from ....desired.layout import Layout
+from ....errors import (
     CommandFailed,
     ConnectionLost,
     Failed,
@@ -18,12 +18,12 @@ from ...errors import (
     Unreachable,
     message_without_host,
 )
-from ...observed.host.boot import read_boot
-from ...remote.host import Command, Host
-from ...values import untrusted
-from ..quorum_gate import Act, Intent
-from ..step import Progress
-from ..traits import RebootsHost
+from ....plan.quorum_gate import Act, Intent
+from ....plan.step import Progress
+from ....plan.traits import RebootsHost
+from ....remote.host import Command, Host
+from ....values import untrusted
+from ..boot import read_boot
 
 PAUSE = 2.0
 """Seconds between two attempts to reach a host that reboots."""
@@ -44,12 +44,12 @@ class StopForReboot:
         return "stop etcd"
 
     def run(self, host: Host, progress: Progress) -> None:
-        host.run(Command(scripts.load("reboot/stop"), (Layout.LOCK,), about=str(self), timeout=180))
+        host.run(Command(scripts.load("upkeep/reboot/stop"), (Layout.LOCK,), about=str(self), timeout=180))
 
 
 def stay_stopped(host: Host) -> None:
     """Keep the host from starting etcd when the run ends."""
-    host.run(Command(scripts.load("reboot/stay_stopped"), about="keep etcd stopped"))
+    host.run(Command(scripts.load("upkeep/reboot/stay_stopped"), about="keep etcd stopped"))
 
 
 @dataclass(frozen=True)
@@ -67,7 +67,9 @@ class RunCommand:
         return "run your command"
 
     def run(self, host: Host, progress: Progress) -> None:
-        command = Command(scripts.load("reboot/run"), (self.diff, Layout.COMMAND_OUTPUT), about=str(self))
+        command = Command(
+            scripts.load("upkeep/reboot/run"), (self.diff, Layout.COMMAND_OUTPUT), about=str(self)
+        )
         try:
             for line in host.lines(command):
                 self.tell(f"{self.host} | {line.rstrip()[: untrusted.LINE]}")
@@ -102,7 +104,7 @@ class Reboot(RebootsHost):
             return "the system asks for no reboot"
         before = read_boot(host)
         with suppress(ConnectionLost):  # sshd may be gone before it answers
-            host.run(Command(scripts.load("reboot/reboot"), about="reboot"))
+            host.run(Command(scripts.load("upkeep/reboot/reboot"), about="reboot"))
         progress(0, 0, f"waiting up to {self.within:g} s for the host to come back")
         end = time.monotonic() + self.within
         while why := self._try_reconnect(host, before.id):

@@ -5,4 +5,4 @@
 
 . lib/as_data_owner.sh
 
-as_data_owner "$1" "$(cat data/sync_database.owner.sh)" "$1/member"
+as_data_owner "$1" "$(cat upkeep/data/sync_database.owner.sh)" "$1/member"

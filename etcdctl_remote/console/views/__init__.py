@@ -1,1 +1,0 @@
-"""The result of each task, as text and as a document."""

@@ -1,0 +1,1 @@
+"""The steps that `upkeep` adds to plans."""
