@@ -8,10 +8,10 @@
 . lib/as_process.sh
 . lib/certificates.sh
 
-# $1 a file. `$=` adds its number of lines, so that a file without certificates does not look unreadable.
+# $1 a file. The empty line is added so that a file without certificates does not look unreadable.
 content() {
   case $part in
-    certificates) as_process "$pid" timeout 5 sed -nE -e '$=' -e "$only_certificates" -- "$1" ;;
+    certificates) as_process "$pid" timeout 5 sed -nE "$only_certificates" -- "$1" && echo ;;
     whole) as_process "$pid" timeout 5 cat -- "$1" ;;
   esac
 }
