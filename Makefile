@@ -12,7 +12,7 @@ QUICK := not $(SLOW) and not long
 # `make check` runs the gate's mutation tests only if the gate or its tests have changed since they last passed.
 GATE_CHANGED := $(shell sha256sum --check --status tests/matrix/gate/noticed.sha256 2>/dev/null || echo yes)
 # shellcheck reads the scripts in lib/ through the scripts that include them.
-SCRIPTS := $(filter-out etcdctl_remote/scripts/lib/%,$(wildcard etcdctl_remote/scripts/*/*.sh etcdctl_remote/lab/scripts/*.sh tests/lab/scripts/*.sh))
+SCRIPTS := $(shell find etcdctl_remote tests/lab -name '*.sh' -not -path '*/lib/*')
 FIRST_CLUSTER := tests/journeys/test_first_cluster.py
 # The longest journeys start first, so that the workers end at about the same time.
 LONGEST := $(patsubst %,tests/journeys/test_%.py,members adopt upgrade)
@@ -61,7 +61,7 @@ lint:
 	@scripts/setup tools
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
-	shfmt --indent 2 --case-indent --diff etcdctl_remote/scripts
+	shfmt --indent 2 --case-indent --diff etcdctl_remote/scripts $(filter-out %/lab/scripts,$(wildcard etcdctl_remote/features/*/scripts))
 	@echo shellcheck
 	@shellcheck --check-sourced $(SCRIPTS)
 	$(BIN)/mypy

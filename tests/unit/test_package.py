@@ -25,7 +25,7 @@ PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
 LINK = re.compile(r"\]\((?![a-z]+:|#)([^)#\s]+)")
 """Captures the target of a Markdown link, `](target)`, unless it is a URL or only an anchor."""
 EXTRAS = {
-    "lab": ("lab/",),
+    "lab": ("features/lab/",),
     "offsite": (
         "features/backups/locations/amazon.py",
         "features/backups/locations/cloud.py",

@@ -1,1 +1,4 @@
-"""Take over a cluster that another tool installed: look at it, take over, undo, finish."""
+"""`adopt`: take over a cluster that another tool installed. Look at it, take over, undo or finish.
+
+Start with `take_over.py`. The other tool's etcd is found by `engine/installation/discovery/`.
+"""

@@ -1,1 +1,4 @@
-"""The task `attach`: write the inventory of a cluster that another tool keeps running."""
+"""Work on a cluster that another tool keeps running.
+
+Start with `attach.py`, which writes its inventory. `installation/` is how all other tasks see and restart its members.
+"""

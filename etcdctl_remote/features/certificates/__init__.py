@@ -1,1 +1,4 @@
-"""Creating, issuing, rotating, revoking and backing up certificates and CAs."""
+"""Create, list, issue, renew, revoke and back up certificates and CAs: `rotate-certs` and `certs.*`.
+
+Start with `rotate.py`, then `replace_ca.py`. The store that they change is `pki/`.
+"""

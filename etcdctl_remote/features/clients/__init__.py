@@ -1,1 +1,4 @@
-"""The applications of the inventory: their files, users and passwords. Start with `part.py`."""
+"""The applications of the inventory: their files, endpoints, users and passwords.
+
+It has no task, but follows each change that concerns them. Start with `part.py`.
+"""

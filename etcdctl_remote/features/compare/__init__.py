@@ -2,4 +2,6 @@
 
 Members are compared before one member's data is copied. A new member gets the leader's data, so one replacement can
 turn a wrong value into the majority. A majority means most of all voters, not of those that answer.
+
+Start with `compare.py`.
 """

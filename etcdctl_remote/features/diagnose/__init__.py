@@ -1,1 +1,4 @@
-"""Why a cluster is slow, or lost its leader. `rules.py` has the causes."""
+"""`diagnose`: why a cluster is slow, or lost its leader.
+
+Start with `diagnose.py`; `rules.py` has the causes.
+"""

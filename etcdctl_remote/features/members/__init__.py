@@ -1,1 +1,5 @@
-"""Changing the member list: add, promote, remove, replace and readdress; moving the leader."""
+"""Change the member list: `add-node`, `promote`, `remove-node`, `replace-node` and `readdress`.
+
+Start with `add.py`. `members` and `move-leader` are here too.
+`hosts/` has what differs between our hosts and those of an attached cluster.
+"""

@@ -1,1 +1,4 @@
-"""Rebuilding a cluster from a backup or from a surviving member, and undoing that."""
+"""Bring data back: `restore` a backup or some keys, `recover` from a surviving member, undo either, and `salvage`.
+
+Start with `restore.py`. `rebuild.py` gives all members new data, and `restore_keys.py` writes into a running cluster.
+"""

@@ -1,1 +1,4 @@
-"""Reports on a cluster (status, health, members, alarms, versions, logs), and running etcdctl."""
+"""Report on a cluster: `health`, `status`, `may`, `logs`, `audit`, `usage`, `overview`, and `etcdctl` on a node.
+
+Start with `health.py`, the shortest, then `status.py`. The rules that name a member's trouble are in `observed/diagnosis/`.
+"""

@@ -1,1 +1,4 @@
-"""What can be half done in a cluster. Every task reports it in its last lines."""
+"""What can be half done in a cluster. Every task reports it in its last lines.
+
+Start with `changes.py`.
+"""

@@ -1,1 +1,4 @@
-"""Maintaining etcd's database: compaction, defragmentation and alarms."""
+"""Maintain members and their hosts: `defrag`, `compact`, `alarms` and `reboot`.
+
+Each has a file of its name; start with `defrag.py`.
+"""

@@ -73,7 +73,7 @@ def test_every_table_has_a_sample(created_tables):
     screens(LONG)
     in_source = {
         f"{path.name}:{node.lineno}"
-        for path in Path(console.__file__).parent.rglob("*.py")
+        for path in Path(console.__file__).parents[1].rglob("*.py")
         for node in nodes_of(path.read_text())
         if isinstance(node, ast.Call) and ast.unparse(node.func) in ("Table", "tables.Table")
     }

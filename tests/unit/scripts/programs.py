@@ -7,6 +7,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import NamedTuple
 
+import pytest
+
 from etcdctl_remote import scripts
 from tests.shells import sh
 from tests.waiting import PATIENCE
@@ -59,3 +61,9 @@ class Programs:
         pipe = subprocess.PIPE
         env = {"PATH": self.path, "LC_ALL": "C"}
         return subprocess.Popen(sh(scripts.load(name), *args), stdin=pipe, stdout=pipe, env=env, text=True)
+
+
+@pytest.fixture
+def host(tmp_path: Path) -> Programs:
+    """This machine, with the programs that a test adds."""
+    return Programs(tmp_path)

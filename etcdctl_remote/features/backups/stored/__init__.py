@@ -1,1 +1,1 @@
-"""Backup files, their manifests, and the locations that hold them: folders, SFTP servers and buckets."""
+"""What lies in a backup location: backups, their manifests and marks, and which of them stay."""
