@@ -4,19 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from invoke.context import Context
 
 from ..errors import UsageError
-from .certificate_store import passphrase_from
+from .certificates import passphrase_from
 from .runner.flags import command, helps
 from .runner.inventory_choice import DEFAULT
 from .runner.printed_commands import remember_inventory
 from .runner.running import screen, user_interface
-
-if TYPE_CHECKING:
-    pass
 
 
 @command

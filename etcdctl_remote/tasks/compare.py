@@ -2,17 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..engine.session.task_policy import read_policy
 from .runner.flags import choose_inventory, command
 from .runner.running import screen, user_interface
-
-if TYPE_CHECKING:
-    pass
 
 
 @command

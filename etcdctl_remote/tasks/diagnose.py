@@ -2,17 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..desired.inventory.durations import parse_duration
 from .runner.flags import command, helps
 from .runner.running import look, screen
-
-if TYPE_CHECKING:
-    pass
 
 
 @command

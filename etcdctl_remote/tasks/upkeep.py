@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import functools
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from invoke.context import Context
 from invoke.exceptions import Exit
@@ -15,9 +14,6 @@ from ..errors import UsageError
 from ..values.ending import Ending
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import ChangeFlags, changing, look, run_and_report, screen
-
-if TYPE_CHECKING:
-    pass
 
 
 @changing

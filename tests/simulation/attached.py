@@ -17,12 +17,12 @@ from etcdctl_remote.features.attach.installation.connections import AttachedConn
 from etcdctl_remote.features.attach.installation.installation import AttachedInstallation
 from etcdctl_remote.features.attach.installation.observer import AttachedObserver
 from etcdctl_remote.features.attach.steps.api_server import StartApiServer, StopApiServer
-from etcdctl_remote.features.attach.steps.next_start import TryNextStart
 from etcdctl_remote.features.backups.steps.recover import SnapshotFromData
 from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.state import Data, HostState
 from etcdctl_remote.plan.steps.install import InstallRelease
+from etcdctl_remote.plan.steps.next_start import TryNextStart
 from etcdctl_remote.plan.steps.node import InstallUnit, Remove, RestartEtcd, StartEtcd, StopEtcd
 from etcdctl_remote.plan.steps.restore import PREPARED, PrepareData, PutBack, SwapData
 from etcdctl_remote.remote.fleet import Fleet

@@ -21,7 +21,6 @@ from etcdctl_remote.desired.host.identity import cluster_id, member_id
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import CommandFailed, Problem
-from etcdctl_remote.features.attach.steps.next_start import TryNextStart
 from etcdctl_remote.features.backups.steps.schedule import InstallTimer, TakeBackup
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.member.member_state import Endpoint, Member, Served, Wire
@@ -30,6 +29,7 @@ from etcdctl_remote.plan.step import Plan, Stage, Step
 from etcdctl_remote.plan.steps.data import DeleteData, MoveAside, SetAside
 from etcdctl_remote.plan.steps.install import InstallRelease
 from etcdctl_remote.plan.steps.leadership import MoveLeader
+from etcdctl_remote.plan.steps.next_start import TryNextStart
 from etcdctl_remote.plan.steps.node import (
     CreateUser,
     ForgetUnit,

@@ -7,12 +7,12 @@ from dataclasses import dataclass, field, replace
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.features.attach.steps.api_server import StartApiServer, StopApiServer
 from etcdctl_remote.features.attach.steps.first_start import ReceiveData, UseReceivedData
-from etcdctl_remote.features.attach.steps.next_start import TryNextStart
 from etcdctl_remote.observed.diagnosis.split import without_split
 from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.plan.steps.install import InstallRelease
 from etcdctl_remote.plan.steps.membership import AddLearner
+from etcdctl_remote.plan.steps.next_start import TryNextStart
 from etcdctl_remote.plan.steps.node import Remove
 from tests.simulation.attached import THEIR_UNIT_CONFIG
 from tests.simulation.membership import MembershipWorld

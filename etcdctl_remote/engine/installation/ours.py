@@ -10,11 +10,11 @@ from typing import Self
 from ...desired.host.spec import FileSpec
 from ...desired.layout import Layout
 from ...errors import Refused
-from ...features.attach.steps.next_start import TryNextStart
 from ...observed.state import ClusterState, Data, HostState
 from ...pki.renewal import refuse_other_nodes
 from ...plan.step import LossNote, Plan, Stage, Step
 from ...plan.steps.install import InstallRelease, UnpackPackage
+from ...plan.steps.next_start import TryNextStart
 from ...plan.steps.node import CreateUser, InstallUnit, WriteFiles
 from ...remote.runners import OUR_UNIT
 from ...values.secret import Login

@@ -236,7 +236,7 @@ def require_one_running(scan: HostScan) -> FoundEtcd:
 
 
 def read_process(etcd: FoundEtcd, output: str) -> RunningEtcd:
-    """Combine a found etcd with the output of `adoption/scripts/describe.sh`; ValueError says why this host cannot be adopted."""
+    """Combine a found etcd with the output of `scripts/describe.sh`; ValueError says why this host cannot be adopted."""
     facts = read_encoded_values(output.splitlines())
     version = _version(facts.get("version", ""))
     environment = facts.get("runtime", "").split("\0")

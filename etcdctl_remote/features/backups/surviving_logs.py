@@ -166,7 +166,7 @@ def _read_log(host: Host, state: HostState) -> Survivor:
 
 
 class _LogReceiver:
-    """Takes the output of `backups/restore/send_log`: a line `UNIX_TIME DATABASE_BYTES`, a line with the file's name, the file."""
+    """Takes the output of `send_log.sh`: a line `UNIX_TIME DATABASE_BYTES`, a line with the file's name, the file."""
 
     def __init__(self) -> None:
         self.head = bytearray()

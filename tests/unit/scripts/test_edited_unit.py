@@ -17,8 +17,8 @@ from etcdctl_remote import scripts
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.engine.installation.discovery.candidates import HostScan
 from etcdctl_remote.features.attach.installation.next_start import overrides
-from etcdctl_remote.features.attach.steps.next_start import NOT_LOADED
 from etcdctl_remote.observed.host.answer import read_encoded_values
+from etcdctl_remote.plan.steps.next_start import NOT_LOADED
 from etcdctl_remote.plan.steps.node import RestartByRunner, StartEtcd
 from etcdctl_remote.remote import files
 from etcdctl_remote.remote.host import Command

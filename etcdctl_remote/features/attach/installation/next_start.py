@@ -17,8 +17,8 @@ from ....observed.certificates.on_node import OwnersCertificate
 from ....observed.diagnosis.next_start import Obstacle
 from ....observed.diagnosis.overrides import FORBIDDEN_FLAGS
 from ....observed.host.owners_files import read_files
+from ....plan.steps.next_start import TryNextStart
 from ....remote.host import Host
-from ..steps.next_start import TryNextStart
 
 _FORCE = "force-new-cluster"
 

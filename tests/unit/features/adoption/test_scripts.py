@@ -175,10 +175,11 @@ def test_a_key_in_the_file_of_a_certificate_is_not_printed(host, tmp_path):
     )
     (tmp_path / "both.pem").write_text(key + certificate + key)
     (tmp_path / "key.pem").write_text(key)
-    _, output, _ = host.run(
-        "adoption/read", os.getpid(), "certificates", tmp_path / "both.pem", tmp_path / "key.pem"
-    )
-    assert [b64decode(line).decode() for line in output.splitlines()] == [f"{certificate}9\n", "3\n"]
+    (tmp_path / "alone.pem").write_text(certificate)
+    files = (tmp_path / f"{name}.pem" for name in ("both", "key", "alone"))
+    _, output, _ = host.run("adoption/read", os.getpid(), "certificates", *files)
+    printed = [b64decode(line).decode() for line in output.splitlines()]
+    assert printed == [f"{certificate}\n", "\n", f"{certificate}\n"]
 
 
 @runs("adoption/copy_release")

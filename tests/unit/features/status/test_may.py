@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.features.attach.steps.next_start import TryNextStart
 from etcdctl_remote.features.status.may import may
 from etcdctl_remote.features.status.views.may import verdict_document
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.plan.steps.next_start import TryNextStart
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.builders import deployed_world, desired_cluster
 from tests.simulation.fake_hosts import replay_session

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Have `install/trial.sh` start a copy of another tool's unit, with `attach/scripts/trial_etcd.sh` in the place of etcd.
-# Print the files that hold the unit's settings. The exit codes are named in `features/attach/steps/next_start.py`.
+# Have `install/trial.sh` start a copy of another tool's unit, with `attach/trial_etcd.sh` in the place of etcd.
+# Print the files that hold the unit's settings. The exit codes are named in `plan/steps/next_start.py`.
 # Arguments: $1 the trial's directory, $2 its unit, $3 the member's unit, $4 its data directory, $5 the directory of the
 # operator's units; then the entries of `lib/write.sh`; a tar on standard input.
 # Writes: that directory and the trial's unit; both are removed at the end.

@@ -12,18 +12,18 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import PurePosixPath
 
-from .... import scripts
-from ....desired.host.render import escape_argument
-from ....desired.host.spec import DirSpec, FileSpec
-from ....desired.layout import Layout
-from ....errors import Refused
-from ....observed.member.log_secrets import without_secrets
-from ....plan.step import Progress
-from ....plan.steps.snapshot import main_error_line
-from ....plan.steps.trial_start import NO_OTHER_COMMANDS, TRIAL_SERVICE, UNIT
-from ....remote import files
-from ....remote.host import Command, Host
-from ....values import untrusted
+from ... import scripts
+from ...desired.host.render import escape_argument
+from ...desired.host.spec import DirSpec, FileSpec
+from ...desired.layout import Layout
+from ...errors import Refused
+from ...observed.member.log_secrets import without_secrets
+from ...remote import files
+from ...remote.host import Command, Host
+from ...values import untrusted
+from ..step import Progress
+from .snapshot import main_error_line
+from .trial_start import NO_OTHER_COMMANDS, TRIAL_SERVICE, UNIT
 
 NOT_TRIED = 84
 """Exit code of the script for a unit that cannot safely run beside its member."""
