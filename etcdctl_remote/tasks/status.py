@@ -16,7 +16,6 @@ from ..desired.inventory.durations import parse_duration
 from ..engine.session.cache import work_folder
 from ..engine.session.task_policy import StoreUse, read_policy
 from ..errors import Problem, UsageError
-from .recovery import choose_backup
 from .runner.deferred import Deferred
 from .runner.flags import choose_inventory, command, helps
 from .runner.last_lines import leave_out
@@ -395,6 +394,7 @@ def _fetch_backup(inventory: str, out: Output, source: str, folder: Path) -> Fet
     from ..features.backups.fetch import fetch_plain_file, is_plain_file
     from ..features.backups.fetch_from_host import HostCopy, local_snapshot
     from ..features.backups.latest_doubts import BackupUse
+    from .recovery import choose_backup
     from .runner.open_session import open_session
 
     if is_plain_file(source):

@@ -12,6 +12,7 @@ pytestmark = pytest.mark.cluster
 
 MOST_MODULES = 149
 """How many of our modules and packages `health` may import. Imports take most of its time."""
+MOST_MODULES_OF_IDLE_DEPLOY = 400
 
 
 def test_a_new_cluster_is_healthy_gets_new_certificates_and_is_restored(lab_factory):
@@ -32,6 +33,8 @@ def test_a_new_cluster_is_healthy_gets_new_certificates_and_is_restored(lab_fact
     modules = loaded_modules(lab, "health")
     assert "etcdctl_remote.features.status.health" in modules
     assert len(modules) <= MOST_MODULES, " ".join(modules)
+    modules = loaded_modules(lab, "deploy")
+    assert len(modules) <= MOST_MODULES_OF_IDLE_DEPLOY, " ".join(modules)
 
     drive.put(n1, "greeting", "overwritten")
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)

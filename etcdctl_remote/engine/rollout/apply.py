@@ -8,23 +8,17 @@ from dataclasses import replace
 from ...desired.inventory.model import Version
 from ...errors import Problem, UsageError, collect_into, refuse_mistakes
 from ...observed.state import AllLinks, ClusterState
-from ...plan.key_uploads import refuse_recorded
 from ...plan.step import Plan
-from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
-from ..preflight import checks, unit
 from ..releases.acquire import Archive, acquire_for_hosts, check_availability, placeholder_archive
 from ..releases.distribution import Source, choose_packages
 from ..session.cache import cache_dir
 from ..session.laptop_clock import refuse_undated
 from ..session.session import ConfirmedSession, Session
-from .checks.member_list import moving_voters
 from .checks.safety import refuse_unsafe
 from .desired_state import DesiredState
 from .stability import observe_stable
 from .switch_certificates import refuse_lost_revocations, restarted_members, switched_members
 from .trials.new_certificates import refuse_rejected_leaves
-from .trials.new_settings import refuse_unstartable
-from .trials.peer_links import refuse_partitioned
 from .uninstall import installed_paths
 from .verify import paths_to_observe, refuse_stalled, verify_converged
 
@@ -70,8 +64,10 @@ def with_archives(
 
 def check(session: Session, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
     """Refuse a plan that would fail: test its certificates, hosts, network and settings."""
+    from .readiness import refuse_unready  # noqa: PLC0415 (an empty plan needs none of these checks)
+
     check_leaves(session, desired, state, plan)
-    _refuse_unready(session, desired, state, plan)
+    refuse_unready(session, desired, state, plan)
 
 
 def check_leaves(session: Session, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
@@ -120,24 +116,6 @@ def converge(session: ConfirmedSession, desired: DesiredState, state: ClusterSta
     """Run the plan, and verify that the hosts have reached `desired`."""
     save_and_execute(session, desired, state, plan)
     verify(session, desired)
-
-
-def _refuse_unready(session: Session, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
-    """Refuse hosts, units and networks on which the plan would not succeed."""
-    with_new_unit = {step.host for step in plan.steps if isinstance(step, InstallUnit)}
-    members_move = bool(moving_voters(desired, state))
-    scope = checks.Scope(
-        network=not state.formed or members_move,  # formed: it has had a leader
-        moving=members_move,
-        units=unit.customised_nodes(desired.cluster, with_new_unit),
-        skips=session.ui.skips,
-    )
-    checks.refuse_failing(desired.cluster, desired.generation, session.fleet, scope)
-    refuse_recorded(session.fleet, plan)  # if sudo would record a private key that we upload
-    if state.formed:
-        refuse_partitioned(session, state)
-        started = {step.host for step in plan.steps if isinstance(step, StartEtcd | RestartEtcd)}
-        refuse_unstartable(session, desired, state, with_new_unit & started)
 
 
 def acquire_all_archives(

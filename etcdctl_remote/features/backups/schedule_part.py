@@ -8,15 +8,16 @@ up a repair, so a problem only makes the task incomplete.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import TYPE_CHECKING
 
 from ...engine.change import ChangeRun, Part
 from ...engine.session.session import Session
 from ...errors import Problem
 from ...plan.step import Fact, Plan
 from ...plan.steps.node import WriteFiles
-from . import schedule
-from .steps.schedule import InstallTimer, TakeBackup
-from .stored.on_nodes import OnNode
+
+if TYPE_CHECKING:
+    from .stored.on_nodes import OnNode
 
 AFTERWARDS = Fact(
     "at the end, the backup schedule is updated where needed, and then takes a backup if one is due"
@@ -31,6 +32,8 @@ class SchedulePart(Part):
     def forecast(self, plan: Plan) -> Plan:
         if not any(host.has_backup_timer for host in self._session.contact.last_seen.values()):
             return Plan("")
+        from . import schedule
+
         try:
             self._earlier_reports = schedule.read_node_reports(self._session)
             if plan:  # the steps depend on its outcome, so they can only be announced
@@ -43,6 +46,9 @@ class SchedulePart(Part):
         shown = change.forecast(self, plan)
         if not self._earlier_reports or not (plan or shown):  # no schedule, or nothing changes
             return shown
+        from . import schedule
+        from .steps.schedule import InstallTimer, TakeBackup
+
         confirmed = change.confirm(self, plan).allowing(WriteFiles, InstallTimer, TakeBackup)
         try:
             if update := _plan_update(self._session, self._earlier_reports):
@@ -58,6 +64,9 @@ def _plan_update(session: Session, earlier_reports: Mapping[str, OnNode]) -> Pla
 
     The plan is empty if nothing but a backup is due.
     """
+    from . import schedule
+    from .steps.schedule import TakeBackup
+
     installed = schedule.most_common_schedule(earlier_reports)
     if installed is None:
         return Plan("")

@@ -16,6 +16,7 @@ from __future__ import annotations
 import time
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from ...engine.change import Part
@@ -34,11 +35,10 @@ from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
 from ...plan.steps.restore import SwapData
 from ...values.dangers import Circumstance, Danger
 from ..patroni import patroni
-from . import state
-from .deliver import STEPS, deliver
-from .delivered import Delivered
-from .files import ENDPOINTS
-from .state import Place
+
+if TYPE_CHECKING:
+    from .delivered import Delivered
+    from .state import Place
 
 SAME_START_SECONDS = 2.0
 """Two members that start within this time count as started together."""
@@ -162,7 +162,9 @@ def _stranded_places(session: Session, staying: Iterable[str]) -> list[Place]:
     staying_endpoints = _host_ports(staying)
     if not session.cluster.clients:
         return []
-    places, _ = state.observe_directories(session)
+    from .state import observe_directories
+
+    places, _ = observe_directories(session)
     stranded = []
     for place, delivered in places.items():
         if not delivered.current:  # it has no files yet
@@ -175,6 +177,8 @@ def _stranded_places(session: Session, staying: Iterable[str]) -> list[Place]:
 
 def _delivered_host_ports(delivered: Delivered) -> set[str]:
     """Return the endpoints in a client's files, which list URLs separated by commas, as `host:port`."""
+    from .files import ENDPOINTS
+
     return _host_ports(delivered.texts[ENDPOINTS].decode("latin-1").strip().split(","))
 
 
@@ -227,6 +231,8 @@ def _deliver_first(session: ConfirmedSession, state: ClusterState, name: str) ->
     """If some client depends on the member `name`, give the clients new files now."""
     if not (stranded := depending_on(session, state, name)):
         return
+    from .deliver import STEPS, deliver
+
     behind = deliver(session.allowing(*STEPS), ClientUpdate())
     if failed := {str(place): behind[place] for place in stranded if place in behind}:
         raise Failed(

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from ...desired.inventory.client_limits import CHOOSE_AUTH, unenforced_limits
 from ...engine import tokens
@@ -21,9 +22,9 @@ from ...observed.clients.accounts import auth_is_on
 from ...plan.step import Fact, LossNote, Plan
 from ..auth.steps import ChangeAuth
 from ..patroni import patroni
-from .deliver import STEPS, deliver, forecast, survey
-from .planner import LacksUser
-from .state import Place, is_absent, observe_directories
+
+if TYPE_CHECKING:
+    from .state import Place
 
 AFTERWARDS = Fact("at the end, any client whose files or user are out of date is updated and reloaded")
 
@@ -46,6 +47,8 @@ class ClientsPart(Part):
         clients_plan = Plan("")
         try:
             if _has_clients_or_auth(session):
+                from .deliver import forecast, survey
+
                 clients_plan = forecast(session, *survey(session, self._update, ahead=bool(plan)))
             changes_users = any(isinstance(step, ChangeAuth) for step in (*plan.steps, *clients_plan.steps))
             if changes_users and tokens.auth_seen_enabled(session) and not tokens.uses_simple_tokens(session):
@@ -61,13 +64,16 @@ class ClientsPart(Part):
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         shown = change.forecast(self, plan)
-        # If the operator was `asked` about the task's own plan, that covers any step that the clients need afterwards.
-        announced_steps = STEPS if change.asked else ()
         has_work = _has_clients_or_auth(self._session) if change.asked else bool(shown)
         if not has_work:
             change.holds_rebuild_open |= shown.incomplete and not self._lacks_only_absent_hosts(shown)
             advice = [f"when that is fixed, {_advise_finishing(self._update)}"] if shown.left_out else []
             return shown.with_notes(advice)
+        from .deliver import STEPS
+        from .state import is_absent
+
+        # If the operator was `asked` about the task's own plan, that covers any step that the clients need afterwards.
+        announced_steps = STEPS if change.asked else ()
         behind = _finish(change.confirm(self, plan).allowing(*announced_steps), self._update)
         change.holds_rebuild_open |= not all(map(is_absent, behind.values()))
         return _with_result(_drop_updated_places(shown, behind), behind, self._update)
@@ -75,12 +81,16 @@ class ClientsPart(Part):
     def _lacks_only_absent_hosts(self, shown: Plan) -> bool:
         if not shown.left_out:
             return False
+        from .state import is_absent, observe_directories
+
         _, problems = observe_directories(self._session)
         return bool(problems) and all(map(is_absent, problems.values()))
 
 
 def change_passwords(session: Session, consent: Consent) -> Plan:
     """The operation of `rotate-certs --passwords`: all its work is the clients' part."""
+    from .deliver import survey
+
     desired, observed = survey(session, ClientUpdate(sets_auth=True))
     if not (desired.auth and observed.accounts.enabled):
         raise Refused(
@@ -121,6 +131,8 @@ def _finish(session: ConfirmedSession, update: ClientUpdate) -> Mapping[Place, s
 
     After a failure, the advice must not be to repeat the task: a second restore would make the first impossible to undo.
     """
+    from .deliver import deliver
+
     try:
         return deliver(session, update)
     except Problem as problem:
@@ -133,6 +145,8 @@ def _finish(session: ConfirmedSession, update: ClientUpdate) -> Mapping[Place, s
 
 
 def _advise_finishing(update: ClientUpdate, reasons: Collection[str] = ()) -> str:
+    from .planner import LacksUser
+
     needs_users = update.sets_auth or any(isinstance(reason, LacksUser) for reason in reasons)
     return f"run `{'deploy' if needs_users else 'rotate-certs'}`, which finishes the clients' part"
 

@@ -25,13 +25,11 @@ from ...engine.session.session import ConfirmedSession, Session, require_address
 from ...local.background import start_in_background
 from ...observed.state import ClusterState
 from ...plan.step import Plan
+from ...plan.unsafe_starts import hosts_to_start
 from ...values.dangers import Circumstance
 from . import enable_tls
 from .departures import Departures, find_departures
-from .former_backups import backups_note
 from .other_units import naming_other_units
-from .past_destroys import destroyed_note
-from .start_refusals import refuse_diverging_start
 
 
 def deploy(session: Session, consent: Consent, *, revokes: bool = True) -> Plan:
@@ -96,7 +94,10 @@ def _check_and_confirm(
     procedure: Callable[[ConfirmedSession], None],
 ) -> Plan:
     """Test the hosts and the network, ask the operator, and run `procedure`. Return the plan as it was shown."""
-    refuse_diverging_start(session, state, plan)
+    if hosts_to_start(plan.steps):
+        from .start_refusals import refuse_diverging_start  # noqa: PLC0415 (loads the readers of etcd's log)
+
+        refuse_diverging_start(session, state, plan)
     if consent.only_differences:
         check_reconnection(session, plan, state, tell=True)
         return plan
@@ -133,6 +134,9 @@ def _deploy_with_move_to_tls(
 
 def _former_cluster_note(session: Session, desired: DesiredState, state: ClusterState) -> str:
     """Say how to bring back an earlier cluster's data. `destroy` keeps the CAs, so with new CAs look only for backups."""
+    from .former_backups import backups_note  # noqa: PLC0415 (only a first deploy needs them)
+    from .past_destroys import destroyed_note  # noqa: PLC0415
+
     destroyed = "" if desired.generation.new_authorities else destroyed_note(session, state)
     return destroyed or backups_note(desired.cluster)
 

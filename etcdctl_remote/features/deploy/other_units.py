@@ -5,12 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.other_installation import advise_both_ways
-from ...engine.installation.discovery.files import read_settings
-from ...engine.installation.discovery.found import FoundEtcd
-from ...engine.installation.discovery.locate import search
 from ...engine.session.session import Session
 from ...errors import Problem, Refused
 from ...observed.connectivity.setup import DEFAULT_URLS, Port, urls_in
@@ -18,6 +16,9 @@ from ...observed.host.foreign import Foreign
 from ...observed.state import ClusterState
 from ...remote.host import Host
 from ...values.quantities import join_words
+
+if TYPE_CHECKING:
+    from ...engine.installation.discovery.found import FoundEtcd
 
 
 @dataclass(frozen=True)
@@ -48,6 +49,9 @@ def find_others(session: Session, nodes: Collection[str]) -> list[OtherEtcd]:
 
 
 def read_others(host: Host) -> list[OtherEtcd]:
+    from ...engine.installation.discovery.files import read_settings  # noqa: PLC0415 (only after a refusal)
+    from ...engine.installation.discovery.locate import search  # noqa: PLC0415
+
     scan = search(host)
     idle = {service.name for service in scan.services if service.is_idle}
     addresses = frozenset(str(interface.ip) for interface in scan.network.interfaces)

@@ -16,7 +16,6 @@ from ...engine.session.session import Session
 from ...errors import Failed, Problem
 from ...plan.step import Fact, Plan, ignore_progress
 from ...plan.steps.restore import replaces_data
-from .verify_members import verify_members
 
 
 def _rebuild_to_end(plan: Plan, unfinished: RestoreNote | None) -> RestoreNote | None:
@@ -43,6 +42,8 @@ class VerificationPart(Part):
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         if not self.forecast(plan).notes:  # the forecast has a note only if a comparison is due
             return Plan("")
+        from .verify_members import verify_members  # noqa: PLC0415 (only after a rebuild)
+
         confirmed = change.confirm(self, plan)
         try:
             verify_members(confirmed, observe_stable(confirmed), backup=None, command=())

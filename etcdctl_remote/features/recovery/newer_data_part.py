@@ -18,8 +18,6 @@ from ...plan.steps.membership import RemoveMember
 from ...plan.steps.restore import SwapData
 from ...plan.unsafe_starts import hosts_to_start
 from ...values.dangers import Circumstance, Danger
-from ..backups.baselines import local_baselines, revision_fall
-from ..backups.newer_data import detect_newer_members
 from ..backups.newer_records import NewerMembers, undecided_nodes
 
 
@@ -34,11 +32,17 @@ class NewerDataPart(Part):
         discarded = {step.host for step in plan.steps if isinstance(step, MoveAside | SwapData)}
         discarded |= {step.target for step in plan.steps if isinstance(step, RemoveMember)}
         touched = discarded | hosts_to_start(plan.steps)
-        newer = detect_newer_members(self.session, state, touched) if touched else {}
+        if not touched:
+            return Plan("")
+        from ..backups.newer_data import detect_newer_members
+
+        newer = detect_newer_members(self.session, state, touched)
         return self._judge(state, newer, discarded) if newer else self._warn_after_fall(state, touched)
 
     def _warn_after_fall(self, state: ClusterState, touched: set[str]) -> Plan:
         """Warn if the revision is lower than this computer saw before: members that are down may have the lost writes."""
+        from ..backups.baselines import local_baselines, revision_fall
+
         down = [name for name in with_remains(state) if name in touched and not state.hosts[name].health.ok]
         if not (down and state.has_quorum and revision_fall(local_baselines(self.session.cluster), state)):
             return Plan("")
@@ -49,8 +53,8 @@ class NewerDataPart(Part):
         return Plan("").with_dangers([Danger(Circumstance.GIVES_UP_WRITES, danger)])
 
     def _judge(self, state: ClusterState, newer: NewerMembers, discarded: set[str]) -> Plan:
-        from ..backups.newer_advice import DataChoice, describe_given_up  # noqa: PLC0415 (slow to load, seldom needed)
-        from .other_sides import describe_own_writes  # noqa: PLC0415 (both load salvage and all backup stores)
+        from ..backups.newer_advice import DataChoice, describe_given_up
+        from .other_sides import describe_own_writes
 
         if undecided_nodes(newer):
             raise DataChoice(self.session, state, newer).refusal()

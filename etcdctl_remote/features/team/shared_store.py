@@ -21,6 +21,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from ...desired.inventory.model import SharedSpec
 from ...desired.inventory.summary import recipient_key
@@ -37,12 +38,10 @@ from ...pki.history import Stamp
 from ...pki.keyring import decrypt, encrypt
 from ...pki.store import Store
 from ...plan.step import Plan
-from ..backups.locations.folder import Folder
-from ..backups.locations.open import open_backup_store
-from ..backups.locations.store import BackupStore, at_most
-from ..backups.stored.manifest import STAMP
-from ..certificates.restore import staging_store, swap_in
 from .store_check import read_records, token_of
+
+if TYPE_CHECKING:
+    from ..backups.locations.store import BackupStore
 
 
 def publish(session: Session, record: Record, number: int, *, again: bool = False) -> SharedCopy | None:
@@ -50,6 +49,8 @@ def publish(session: Session, record: Record, number: int, *, again: bool = Fals
 
     With `again`, a new file is written even then, to prove that the location accepts files.
     """
+    from ..backups.stored.manifest import STAMP  # noqa: PLC0415 (only with `pki.shared`)
+
     _, location = _open_location(session)
     store = session.certs.store()
     recorded = record.shared
@@ -187,6 +188,8 @@ def _unvouched_refusal(session: Session, records: Records) -> Refused:
 
 def _take(session: Session, records: Records, copy: SharedCopy, *, replacing: bool = False) -> str:
     """Put the shared store in place of ours. Unless `replacing`, refuse if ours has something that it lacks."""
+    from ..certificates.restore import staging_store, swap_in  # noqa: PLC0415 (only with `pki.shared`)
+
     store = session.certs.store()
     fetched = _fetch(session, copy)
     with staging_store(store) as newer:
@@ -203,6 +206,8 @@ def _take(session: Session, records: Records, copy: SharedCopy, *, replacing: bo
 
 
 def _fetch(session: Session, copy: SharedCopy) -> archive.StoreArchive:
+    from ..backups.locations.store import at_most  # noqa: PLC0415 (only with `pki.shared`)
+
     spec, location = _open_location(session)
     if copy.name not in location.sizes():
         raise mark_unchanged(
@@ -238,6 +243,9 @@ def _missing_from_newer(store: Store, newer: Store) -> Iterator[str]:
 
 
 def _open_location(session: Session) -> tuple[SharedSpec, BackupStore]:
+    from ..backups.locations.folder import Folder  # noqa: PLC0415 (only with `pki.shared`)
+    from ..backups.locations.open import open_backup_store  # noqa: PLC0415
+
     spec = session.cluster.pki.shared
     if spec is None:
         raise UsageError("the inventory has no `pki.shared`", "add it, or give --from FILE")

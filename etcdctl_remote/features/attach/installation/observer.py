@@ -39,7 +39,7 @@ from ....observed.member.member_state import NO_LEADER, Served, Wire
 from ....observed.state import ClusterState, Data, HostState, clock
 from ....remote.host import Command, Host
 from ....remote.runners import StaticPod, Unit
-from .certificates import MEMBER_FILES, read_certificates, read_other_clients
+from .certificates import MEMBER_FILES, read_certificates, read_other_clients, with_proven_files
 from .connections import AttachedConnections, AttachedMember, with_access
 from .first_identity import KeepsFirstIdentity, first_identity
 from .new_address import AddressCheck
@@ -135,12 +135,20 @@ class AttachedObserver(Observer):
 
     def certificates_of(self, host: Host) -> NodeCertificates:
         etcd = self.connections.members[host.name].etcd
-        member_files = read_certificates(host, etcd)
+        member_files = with_proven_files(host, etcd, read_certificates(host, etcd), partial(self._serves, host))
         return NodeCertificates(
             host.name,
             attached_files=member_files,
             other_clients=read_other_clients(host, etcd.reader, member_files),
         )
+
+    def _serves(self, host: Host) -> bool:
+        """Whether the member takes a new connection, and reaches a quorum of its peers."""
+        try:
+            with closing(self.connections.open(host, answers.TIMEOUT)) as etcd:
+                return bool(answers.ask_status_and_members(etcd).members)
+        except ERRORS:
+            return False
 
     def address_faults(
         self, state: ClusterState, certificates: Mapping[str, NodeCertificates]

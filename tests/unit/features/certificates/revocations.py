@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.engine.rollout import apply
+from etcdctl_remote.engine.rollout import apply, readiness
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.features.certificates import revocation_check
 from etcdctl_remote.features.certificates.acceptance import Acceptance
@@ -68,7 +68,7 @@ def without_ca_key(desired: DesiredState) -> tuple[DesiredState, Authority]:
 
 def skip_host_checks(monkeypatch: pytest.MonkeyPatch) -> None:
     """Skip the checks on real hosts that come before a plan is carried out."""
-    monkeypatch.setattr(apply, "_refuse_unready", lambda *_: None)
+    monkeypatch.setattr(readiness, "refuse_unready", lambda *_: None)
     monkeypatch.setattr(apply, "refuse_rejected_leaves", lambda *_: None)
 
 

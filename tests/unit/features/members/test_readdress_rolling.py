@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.engine.rollout import apply
+from etcdctl_remote.engine.rollout import apply, readiness
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.rollout.planner import plan
 from etcdctl_remote.engine.session.local_certificates import StoreAccess
@@ -220,7 +220,7 @@ def test_certificates_name_the_old_address_until_all_is_done(
 ) -> None:
     # Skip the checks that need real hosts.
     for module, name in (
-        (apply, "_refuse_unready"),
+        (readiness, "refuse_unready"),
         (apply, "refuse_rejected_leaves"),
         (readdress_rolling, "read_source_addresses"),
     ):
@@ -254,7 +254,7 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
     """A dry run does not write the address. After a kill at any step, `readdress` without arguments finishes the move."""
     # Skip the checks that need real hosts.
     for module, name in (
-        (apply, "_refuse_unready"),
+        (readiness, "refuse_unready"),
         (apply, "refuse_rejected_leaves"),
         (readdress_rolling, "read_source_addresses"),
         (readdress_to_address, "_refuse_absent"),
@@ -291,7 +291,7 @@ def test_the_inventory_stays_until_the_certificates_are_signed(
     """An external CA may take days. With the new address in the inventory, `deploy` and `upgrade` would refuse meanwhile."""
     # Skip the checks that need real hosts.
     for module, name in (
-        (apply, "_refuse_unready"),
+        (readiness, "refuse_unready"),
         (readdress_rolling, "read_source_addresses"),
         (readdress_to_address, "_refuse_absent"),
         (ssh_address, "refuse_out_of_reach"),

@@ -21,7 +21,7 @@ from etcdctl_remote.engine.session.task_policy import TaskPolicy
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.features.auth import node_users
 from etcdctl_remote.features.backups import schedule, schedule_part
-from etcdctl_remote.features.clients import part as clients_part
+from etcdctl_remote.features.clients import deliver as delivery
 from etcdctl_remote.features.clients.endpoint_change import EndpointChange
 from etcdctl_remote.features.patroni import part as patroni_part
 from etcdctl_remote.features.patroni.outage_pause import PlannedOutage
@@ -125,9 +125,9 @@ def run(monkeypatch):
     monkeypatch.setattr(EndpointChange, "before_stage", hook("clients"))
     monkeypatch.setattr(PlannedOutage, "forecast", forecast_pause)
     monkeypatch.setattr(PlannedOutage, "before_stage", hook("patroni"))
-    monkeypatch.setattr(clients_part, "survey", lambda *args, ahead: (None, None))
-    monkeypatch.setattr(clients_part, "forecast", lambda *args: plan_of("clients"))
-    monkeypatch.setattr(clients_part, "deliver", deliver)
+    monkeypatch.setattr(delivery, "survey", lambda *args, ahead: (None, None))
+    monkeypatch.setattr(delivery, "forecast", lambda *args: plan_of("clients"))
+    monkeypatch.setattr(delivery, "deliver", deliver)
     monkeypatch.setattr(schedule, "read_node_reports", lambda session: {"n1": SimpleNamespace()})
     monkeypatch.setattr(schedule_part, "_plan_update", plan_schedule)
     # The schedule may run only certain kinds of steps. Let it run the `Remove` of `plan_of`.
@@ -165,7 +165,7 @@ def test_if_the_task_is_idle_the_first_part_with_work_asks_for_all_parts(run):
 
 
 def test_a_later_part_asks_if_only_it_has_work(run, monkeypatch):
-    monkeypatch.setattr(clients_part, "forecast", lambda *args: Plan(""))
+    monkeypatch.setattr(delivery, "forecast", lambda *args: Plan(""))
     run.perform(idle_task)
     assert [titles(shown) for shown in run.shown] == [["schedule"]]
 

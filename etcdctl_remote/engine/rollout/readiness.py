@@ -1,0 +1,32 @@
+"""Test the hosts, the network and the new units before a plan runs."""
+
+from __future__ import annotations
+
+from ...observed.state import ClusterState
+from ...plan.key_uploads import refuse_recorded
+from ...plan.step import Plan
+from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
+from ..preflight import checks, unit
+from ..session.session import Session
+from .checks.member_list import moving_voters
+from .desired_state import DesiredState
+from .trials.new_settings import refuse_unstartable
+from .trials.peer_links import refuse_partitioned
+
+
+def refuse_unready(session: Session, desired: DesiredState, state: ClusterState, plan: Plan) -> None:
+    """Refuse hosts, units and networks on which the plan would not succeed."""
+    with_new_unit = {step.host for step in plan.steps if isinstance(step, InstallUnit)}
+    members_move = bool(moving_voters(desired, state))
+    scope = checks.Scope(
+        network=not state.formed or members_move,  # formed: it has had a leader
+        moving=members_move,
+        units=unit.customised_nodes(desired.cluster, with_new_unit),
+        skips=session.ui.skips,
+    )
+    checks.refuse_failing(desired.cluster, desired.generation, session.fleet, scope)
+    refuse_recorded(session.fleet, plan)  # if sudo would record a private key that we upload
+    if state.formed:
+        refuse_partitioned(session, state)
+        started = {step.host for step in plan.steps if isinstance(step, StartEtcd | RestartEtcd)}
+        refuse_unstartable(session, desired, state, with_new_unit & started)
