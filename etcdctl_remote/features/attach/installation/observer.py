@@ -135,7 +135,9 @@ class AttachedObserver(Observer):
 
     def certificates_of(self, host: Host) -> NodeCertificates:
         etcd = self.connections.members[host.name].etcd
-        member_files = with_proven_files(host, etcd, read_certificates(host, etcd), partial(self._serves, host))
+        member_files = with_proven_files(
+            host, etcd, read_certificates(host, etcd), partial(self._serves, host)
+        )
         return NodeCertificates(
             host.name,
             attached_files=member_files,
