@@ -75,7 +75,9 @@ def _find(cluster: ClusterSpec, host: Host) -> FoundEtcd:
     candidates = _read_candidates(host, scan, place)
     etcd = choose(cluster, host.name, candidates)
     hidden_unit = _unit_at_work_with_hidden_settings(scan, place, candidates)
-    if hidden_unit and etcd and not etcd.pid:  # nothing shows that the member has moved there
+    if (
+        hidden_unit and place.data_dir and etcd and not etcd.pid
+    ):  # nothing shows that the member has moved there
         etcd = None
     if etcd and not etcd.pid and cluster.cluster_id is None:  # no ID would show that it is a leftover
         running = [process for process in _read_processes(host, scan) if process.data != etcd.data]
@@ -86,7 +88,10 @@ def _find(cluster: ClusterSpec, host: Host) -> FoundEtcd:
             cluster, host.name, [each for each in candidates if place.data_dir in (None, each.data)]
         )
     if etcd is None and not scan.unsupported():  # try the units that give etcd no settings
-        last_resorts = [read_settings(host, unit) for unit in scan.last_resorts(place.run_by or "")]
+        units = scan.last_resorts(place.run_by or "")
+        last_resorts = [
+            read_settings(host, unit) for unit in units if not hidden_unit or unit.is_run_by(hidden_unit)
+        ]
         etcd = choose(cluster, host.name, last_resorts)
         if etcd and not etcd.why_settings_unknown and place.data_dir not in (None, etcd.data):
             etcd = etcd.without_settings(f"{etcd.runner} gives etcd none: it would not use {place.data_dir}")
