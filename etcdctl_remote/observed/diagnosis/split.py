@@ -96,7 +96,8 @@ def describe_split(state: ClusterState) -> str:
     return (
         f"the cluster is split: {'; '.join(sides)}. A member was restored on its own, or started without its data or "
         "with --force-new-cluster, or it keeps the identity of a first start before it was configured. "
-        f"Delete no data. {_advise_on_outsiders(state)}`recover --node NODE` gives all members the data of one, and saves "
+        "Delete no data. If a firewall keeps the sides apart, run `stop` before you open it, or one side can stop "
+        f"the other. {_advise_on_outsiders(state)}`recover --node NODE` gives all members the data of one, and saves "
         "the other sides as backups. If members were removed on purpose, delete them from the inventory instead"
     )
 
