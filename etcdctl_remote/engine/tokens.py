@@ -1,6 +1,7 @@
 """Warnings for a plan that restarts or rebuilds members, if clients with passwords get etcd's simple tokens.
 
 A login gives a client a token. A simple token, etcd's default, lives only in the members' memory; a JWT is signed.
+Our units use JWT. A simple token holds a raft index, and after a restore etcd waits for that index, so the client hangs.
 """
 
 from __future__ import annotations

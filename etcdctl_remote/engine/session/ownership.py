@@ -3,6 +3,7 @@
 The same host may be in two inventories, or run an etcd that was set up by hand. The evidence is the cluster token in
 its unit, the names and ids in its identity file, the marker that links to that file once etcd was ready, and the ids
 in its WAL. A function named `…_reason` says why the host is not ours, or returns an empty string.
+Without the store, tasks rely on the cluster name in the identity file. Data without a token or marker is foreign.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Run a *drill*: test-restore a snapshot, and compare the result with the member it came from, or with its manifest."""
+"""Run a *drill*: test-restore a snapshot, and compare the result with the member it came from, or with its manifest.
+
+`etcdutl snapshot status` would not show that a member starts from the file.
+"""
 
 from __future__ import annotations
 
