@@ -21,7 +21,7 @@ CLIENTS = "unix://localhost:0"
 PEERS = "unix://peer:0"
 KEYS = ("a", "b", "c")
 DRILL = """import pathlib, sys
-from etcdctl_remote.backups.drill import drill_locally
+from etcdctl_remote.features.backups.trial_member import drill_locally
 folder = pathlib.Path(sys.argv[1])
 drill_locally(folder, folder / "etcdutl", folder)"""
 

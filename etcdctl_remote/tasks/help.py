@@ -54,10 +54,10 @@ To learn more:
 
 def groups() -> dict[str, list[str]]:
     """Return the tasks by subject, as the manual's tables of tasks list them."""
-    page = (manual() / "docs/tasks.md").read_text("utf-8")
+    text = topics()["tasks"].read_text("utf-8")
     return {
         section.partition("\n")[0]: re.findall(r"^\| `(.+?)` \|", section, re.M)
-        for section in page.split("\n## ")
+        for section in text.split("\n## ")
         if "\n| task |" in section
     }
 

@@ -218,7 +218,7 @@ def test_upload_corrupted_in_transit_fails_and_leaves_no_object(
 ROUND_TRIP = """
 import sys
 from pathlib import Path
-from etcdctl_remote.backups.cloud import Bucket
+from etcdctl_remote.features.backups.locations.cloud import Bucket
 from etcdctl_remote.desired.inventory.backup_locations import parse
 store = Bucket(sys.argv[1], parse(sys.argv[1]))
 store.put("large", Path(sys.argv[2]), lambda count: None)

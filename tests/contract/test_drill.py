@@ -179,7 +179,7 @@ def test_drill_reads_a_snapshot_with_auth_on_as_root(programs: Release, tmp_path
 DRILL = """
 import sys
 from pathlib import Path
-from etcdctl_remote.backups.drill import drill_locally
+from etcdctl_remote.features.backups.trial_member import drill_locally
 drill_locally(*map(Path, sys.argv[1:]))
 """
 

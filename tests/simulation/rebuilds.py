@@ -24,7 +24,6 @@ from etcdctl_remote.features.deploy.start_stop import start
 from etcdctl_remote.features.members import readdress_rebuild
 from etcdctl_remote.features.patroni import old_keys
 from etcdctl_remote.features.recovery import (
-    ending,
     from_survivor,
     rebuild,
     recover,
@@ -32,6 +31,7 @@ from etcdctl_remote.features.recovery import (
     resume,
     undo,
     undo_renames,
+    verify_members,
 )
 from etcdctl_remote.observed.host.change_record import HostRecord
 from etcdctl_remote.tasks.deploy import START
@@ -176,7 +176,7 @@ def read_simulated_data(monkeypatch, world_of, waits=()):
         monkeypatch.setattr(module, "read_logs", lambda session, state, **_: world_of(session).logs(state))
     for reader in ("read_from_file", "read_from_host"):
         monkeypatch.setattr(old_keys, reader, lambda *_: old_keys.OldKeys(revision=2))
-    for module in (ending, rebuild):
+    for module in (verify_members, rebuild):
         monkeypatch.setattr(module, "verify_members", lambda *_, **__: None)
     monkeypatch.setattr(drill.DrillSite, "has_version", False)
     monkeypatch.setattr(apply, "acquire_for_hosts", lambda *_: FAKE_ARCHIVE)

@@ -18,6 +18,7 @@ from collections.abc import Callable
 from contextlib import nullcontext, redirect_stderr, redirect_stdout
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
+from functools import cache
 from importlib import import_module
 from pathlib import Path
 
@@ -27,6 +28,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 from invoke.parser import Parser, ParserContext
 
+import etcdctl_remote
 from etcdctl_remote.console.terminal.ask import TerminalAsker
 from etcdctl_remote.engine.connect import git_secrets, other_owners
 from etcdctl_remote.engine.preflight import checks
@@ -42,7 +44,7 @@ from etcdctl_remote.features.status import log_events
 from etcdctl_remote.observed.host.findings import Finding, Grade
 from etcdctl_remote.observed.member.answers import MemberConnections
 from etcdctl_remote.pki import crl, reading
-from etcdctl_remote.plan import execute, steps
+from etcdctl_remote.plan import execute
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.tasks.collection import all_tasks
 from etcdctl_remote.tasks.runner import checked_session
@@ -256,10 +258,21 @@ def _connect_steps(terminal: Terminal, patch) -> None:
 
     patch(execute, "Executor", executor)
     # Every class of step is applied to the world, instead of running on its host.
-    for module in pkgutil.iter_modules(steps.__path__, f"{steps.__name__}."):
-        for _, kind in inspect.getmembers(import_module(module.name), inspect.isclass):
-            if kind.__module__ == module.name and "run" in vars(kind):
-                patch(kind, "run", lambda step, host, progress: terminal.apply(step))
+    for kind in _step_classes():
+        patch(kind, "run", lambda step, host, progress: terminal.apply(step))
+
+
+@cache
+def _step_classes() -> list[type]:
+    """List the classes in `plan/steps/` and in the features' `steps` that have a `run` of their own."""
+    modules = pkgutil.walk_packages(etcdctl_remote.__path__, "etcdctl_remote.")
+    names = (module.name for module in modules if "steps" in module.name.split("."))
+    return [
+        kind
+        for name in names
+        for _, kind in inspect.getmembers(import_module(name), inspect.isclass)
+        if kind.__module__ == name and "run" in vars(kind)
+    ]
 
 
 def _connect_etcd(terminal: Terminal, patch) -> None:

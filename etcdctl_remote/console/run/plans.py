@@ -6,7 +6,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import re
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from ...plan.permit import dangers, risks
@@ -19,7 +20,6 @@ from ..terminal.lines import wrap_line
 from ..terminal.style import Paint, plain
 from .copies import copies_document, copies_table
 from .diff_words import NEW_FILE_HUNK, changed_lines, step_in_words
-from .plan_repeats import find_repeats
 
 MAX_SHORT_DIFF_LINES = 12
 """The question shows a diff with up to this many changed lines. For a longer one it shows only the counts."""
@@ -33,6 +33,7 @@ MAX_UNFOLDED_STAGES = 6
 HOW_TO_CONFIRM = "before it runs this plan, the task asks for the cluster's name"
 
 _STYLES = {"+": "green", "-": "red", "@": "cyan"}
+_CERTIFICATE_DIRECTORY = "[0-9a-f]{16}"  # the name of a set of certificates, which differs by host
 
 
 @dataclass(frozen=True)
@@ -217,3 +218,27 @@ def _is_short_edit(diff: str) -> bool:
     hunks = [line for line in diff.splitlines() if line.startswith("@@ ")]
     changes_existing_file = any(not hunk.startswith(NEW_FILE_HUNK) for hunk in hunks)
     return changes_existing_file and len(changed_lines(diff)) <= MAX_SHORT_DIFF_LINES
+
+
+def find_repeats(stages: Sequence[Stage]) -> dict[int, int]:
+    """Map each repeating stage's number to that of its original: {3: 2} if "2. Restart n1" and "3. Restart n2" are alike."""
+    # The longest names come first, so that the pattern does not take "db" out of "db-2".
+    hosts = sorted({host for stage in stages for host in stage.hosts}, key=len, reverse=True)
+    varying = re.compile(rf"\b({'|'.join([*map(re.escape, hosts), _CERTIFICATE_DIRECTORY])})\b")
+    first_by_text: dict[str, int] = {}
+    originals = {}
+    for number, stage in enumerate(stages, 1):
+        if len(stage.hosts) == 1:
+            text_without_host = varying.sub("", "\n".join(_lines(stage)))
+            originals[number] = first_by_text.setdefault(text_without_host, number)
+    return {number: earlier for number, earlier in originals.items() if earlier != number}
+
+
+def _lines(stage: Stage) -> Iterator[str]:
+    yield stage.title
+    for step in stage.steps:
+        yield str(step)
+        if isinstance(step.diff, PlainLines):  # a list, such as of keys, and not a diff
+            yield step.diff
+        else:
+            yield from list(step_in_words(step)) or changed_lines(step.diff)

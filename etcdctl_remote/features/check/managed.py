@@ -9,6 +9,7 @@ from functools import partial
 
 from ...desired.inventory.model import ClusterSpec
 from ...engine.preflight import checks
+from ...engine.preflight.host_checks import RECORDED
 from ...engine.preflight.release import LAPTOP
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.session.cache import cache_dir
@@ -23,7 +24,9 @@ from ...observed.host.findings import Finding, Grade
 from ...observed.state import ClusterState
 from ...plan.journal import operator
 from ...remote.lock import beside
-from ..clients.check_findings import findings as client_findings
+from ..clients import notes
+from ..clients.state import observe_directories, places_of
+from ..patroni import patroni
 
 PARTS = 4  # the slow parts of a check: the hosts, the unit, the connections and the disks
 
@@ -33,7 +36,7 @@ def check(session: Session) -> tuple[Finding, ...]:
     unreachable = tuple(_unreachable_finding(name, problem) for name, problem in session.unreachable.items())
     local_warnings = tuple(_local_warnings(session))
     on_nodes = _check_nodes(session) if session.fleet.hosts else ()
-    return (*local_warnings, *unreachable, *on_nodes, *client_findings(session))
+    return (*local_warnings, *unreachable, *on_nodes, *_client_findings(session))
 
 
 def _local_warnings(session: Session) -> Iterator[Finding]:
@@ -81,3 +84,39 @@ def _unreachable_finding(host: str, problem: Problem) -> Finding:
     kind = "" if isinstance(problem, Unreachable | NotOurs) else f"{type(problem).__name__}: "
     line = f"{kind}{message_without_host(host, problem)}" + (f" → {problem.hint}" if problem.hint else "")
     return Finding(host, "owner" if isinstance(problem, NotOurs) else "ssh", Grade.FAIL, line)
+
+
+def _client_findings(session: Session) -> Iterator[Finding]:
+    delivered, problems = observe_directories(session)
+    for client in session.cluster.clients:
+        for place in places_of(client):
+            if place in problems:
+                yield Finding(place.host, "client", Grade.FAIL, f"{client.name}: {problems[place]}")
+            elif delivered[place].deleted_mount:  # a container has mounted files that are gone
+                yield Finding(place.host, "client", Grade.WARN, notes.deleted_mount(place))
+            else:
+                yield Finding(place.host, "client", Grade.PASS, f"{client.name}: {client.to}")
+    yield from _recorded_keys(session)
+    yield from _old_patroni(session)
+
+
+def _recorded_keys(session: Session) -> Iterator[Finding]:
+    """Fail for each client's host where sudo logs input, and so an uploaded key. The nodes have this check already."""
+    fleet, _ = session.client_hosts()
+    hosts = {name: host for name, host in fleet.hosts.items() if name not in session.fleet.hosts}
+    for name, problem in fleet.spread(hosts, lambda host: host.refuse_recorded()).items():
+        if isinstance(problem, Problem):
+            yield Finding(
+                name, RECORDED, Grade.FAIL, f"{message_without_host(name, problem)} → {problem.hint}"
+            )
+
+
+def _old_patroni(session: Session) -> Iterator[Finding]:
+    """Report each Patroni that would fail with auth. This is only a warning: a deploy goes on if that danger is accepted."""
+    cluster = session.cluster
+    if not cluster.auth:
+        return
+    for name, version in patroni.read_versions(session).items():
+        if version:
+            for why in patroni.failures(version, cluster.version, debians=cluster.release.from_distribution):
+                yield Finding(name, "client", Grade.WARN, f"Patroni {version} {why}")

@@ -10,8 +10,9 @@ A *place* is one client on one host. It is *behind* while it lacks its new files
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
+from datetime import UTC, datetime
 from typing import NoReturn, cast
 
 from ...engine.rollout.restore_state import read_restore_note_at_login
@@ -19,13 +20,15 @@ from ...engine.session.progress import LAPTOP
 from ...engine.session.session import ConfirmedSession, Session
 from ...engine.session.task_policy import ClientUpdate
 from ...errors import Failed, Problem
+from ...observed.clients.accounts import Accounts
 from ...observed.state import ClusterState
+from ...pki.clients.delivery import Holder, holders
 from ...plan.step import Fact, Plan
 from ...remote.host import Host
 from ...remote.this_computer import ThisComputer
-from ..auth import lockouts
+from ...values.dangers import Circumstance, Danger
 from ..auth.admin import Admin
-from ..auth.changes import DISABLE, ENABLE, Change
+from ..auth.changes import DISABLE, ENABLE, Account, Change
 from ..auth.steps import ChangeAuth
 from ..patroni import patroni
 from . import notes, planner, state, trial
@@ -113,7 +116,7 @@ def forecast(session: Session, desired: DesiredClients, observed: ClientState) -
         plan = plan.with_notes(["etcd's auth stays off until every client with a password has its files"])
     elif observed.admin:
         plan = plan.then(notes.auth_lockouts(session, desired, observed, files))
-        plan = plan.with_dangers(lockouts.without_user(session, observed.accounts, desired.accounts))
+        plan = plan.with_dangers(without_user(session, observed.accounts, desired.accounts))
     return plan.then(patroni.warnings(session, desired.cluster.version, auth=True))
 
 
@@ -226,3 +229,25 @@ def _verify_auth(
 
 def _fail_to_connect() -> NoReturn:  # the connection of an `Admin` whose stages are only shown
     raise ConnectionError("no member serves")
+
+
+def without_user(session: Session, in_etcd: Accounts, planned: Collection[Account]) -> list[Danger]:
+    """Return a danger for each certificate whose name will be no user with a role."""
+    with_role = {user for user, roles in in_etcd.users.items() if roles}
+    with_role.update(account.user for account in planned)
+    generation = session.certs.load()
+    known = holders(session.certs.store().root, generation, datetime.now(UTC)) if generation else ()
+    names = {holder.entry.name for holder in known if _uses_keys(holder)}
+    return [
+        Danger(
+            Circumstance.LOCKS_OUT,
+            f"will be locked out: {name} has a certificate, but no etcd user with a role. "
+            "Add it to `clients`, or give it such a user. If nobody needs it, revoke it",
+        )
+        for name in sorted(names - with_role)
+    ]
+
+
+def _uses_keys(holder: Holder) -> bool:
+    """Whether auth concerns this application. Prometheus reads only metrics."""
+    return "client" in holder.entry.leaf.usages and holder.entry.kind != "prometheus"

@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 
+from ... import scripts
 from ...desired.host.identity import Identity
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.ownership import identity_of
 from ...engine.session.session import Session
 from ...observed.state import ClusterState, Data, quorum
-from .moved_data import read_moved
+from ...remote.host import Command, Host
 
 Moved = Mapping[str, Mapping[str, Identity]]
 """The identity of the member whose data was moved aside, by node and then by date."""
+DATE = re.compile(r"2[0-9]{7}T[0-9]{6}")  # such as 20250131T235959
 
 
 @dataclass(frozen=True)
@@ -97,3 +101,17 @@ def destroyed_note(session: Session, state: ClusterState) -> str:
         f"{session.cluster.name} was destroyed ({last.date} UTC), and its data lies moved aside: `destroy --undo` brings "
         "it back with all its writes, while `deploy` creates an empty cluster"
     )
+
+
+def read_moved(cluster: ClusterSpec, host: Host) -> dict[str, Identity]:
+    """Return the member of each directory that was moved aside, by date. Other clusters and nodes are left out."""
+    words = (cluster.paths.data, cluster.paths.wal or "")
+    command = Command(scripts.load("deploy/moved"), words, "look for data that was moved aside", writes=False)
+    by_date = {}
+    for line in host.run(command).text.split("\n"):
+        date, _, content = line.partition(" ")
+        with suppress(ValueError):
+            identity = Identity.decode(content.encode())
+            if DATE.fullmatch(date) and (identity.cluster, identity.name) == (cluster.name, host.name):
+                by_date[date] = identity
+    return by_date

@@ -21,6 +21,7 @@ from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
 from ...engine.confirmation import confirm_and_execute
+from ...engine.installation.choice import installation_of
 from ...engine.rollout import membership, pending_change
 from ...engine.rollout.pending_change import PendingChange, Task
 from ...engine.rollout.restart_member import once_handed_over
@@ -39,9 +40,10 @@ from ...plan.quorum_view import quorum_view
 from ...plan.step import Plan, Stage
 from ...plan.steps.install import InstallRelease, UnpackPackage
 from ...values.dangers import Circumstance, Danger, Purpose
+from ..attach.installation.installation import AttachedInstallation
 from ..compare.refusals import refuse_different
 from . import leave, new_hosts, replaced_member
-from .hosts.choice import observe_hosts
+from .hosts import attached, ours
 from .hosts.interface import MemberHosts
 from .join import why_not_addable
 from .leave import Leaver
@@ -235,3 +237,11 @@ def _verify(change: Replacement, state: ClusterState) -> None:
     still_listed = change.old.remaining_members(state.members) != state.members
     if still_listed or not is_started_voter(change.old.cluster, state, change.new):
         raise Failed(f"{change.name} is not replaced yet", "run the task again: it continues from here")
+
+
+def observe_hosts(session: Session, old: str, new: str) -> tuple[MemberHosts, ClusterState]:
+    """Observe the hosts for a replacement of the member `old` by a new member on the node `new`."""
+    installation = installation_of(session)
+    if isinstance(installation, AttachedInstallation):
+        return attached.observe(installation, old, new)
+    return ours.observe(session, old, new)

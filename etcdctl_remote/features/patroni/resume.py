@@ -16,9 +16,9 @@ from __future__ import annotations
 
 import json
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 
 from ...engine.session.progress import single_stage
@@ -27,6 +27,7 @@ from ...errors import Failed
 from ...etcd.api.gateway import MemberApi
 from ...observed.clients import patroni
 from ...observed.clients.patroni import FAILOVER, LEADER, PatroniScope, Scopes
+from ...observed.data import keys
 from ...observed.data.keys import KeyValue
 from ...plan.events import Waiting
 from ...plan.step import Fact, Plan
@@ -34,7 +35,6 @@ from ...plan.steps.keys import write_unchanged
 from ...values import untrusted
 from ...values.codes import Coded
 from .last_primary import candidate, describe, describe_wait
-from .leader_lease import LeaderLeases
 from .patroni import ask
 from .record import PauseRecord, config_key, delete_record, paused_by_us, read_records
 
@@ -172,3 +172,29 @@ def failover_request(scope: PatroniScope, record: PauseRecord, waited: float) ->
     if not name or waited <= scope.cycle or LEADER in scope.keys or FAILOVER in scope.keys:
         return None
     return KeyValue(scope.prefix + FAILOVER, json.dumps({"member": name.decode(errors="replace")}).encode())
+
+
+@dataclass
+class LeaderLeases:
+    """Remembers when each lease would expire if nobody renewed it. A later expiry then proves a renewal."""
+
+    clock: Callable[[], float] = time.monotonic
+    _expiries: dict[tuple[int, int], float] = field(default_factory=dict)
+    """The latest time at which each lease would expire, by lease and raft term: an election extends all leases."""
+
+    def renewed(self, etcd: MemberApi, scope: PatroniScope) -> bool:
+        """Whether the lease of the leader key was renewed since the first call. Raises `gateway.ERRORS`."""
+        leaders = etcd.ask("/v3/kv/range", {"key": keys.to_base64(scope.prefix + LEADER)}).get("kvs")
+        if not leaders:
+            return False
+        lease = leaders[0].get("lease", 0)
+        asked_at = self.clock()
+        answer = etcd.ask("/v3/lease/timetolive", {"ID": lease})
+        seconds: int = answer.get("TTL", 0)
+        if not 0 < seconds <= answer.get("grantedTTL", 0):  # expired, or extended by an election
+            return False
+        term = answer.get("header", {}).get("raft_term", 0)
+        latest_expiry = self.clock() + seconds + 1  # etcd rounds down
+        # The lease was renewed if its earliest possible expiry is now after the latest possible one of the first call.
+        first_latest_expiry = self._expiries.setdefault((lease, term), latest_expiry)
+        return asked_at + seconds > first_latest_expiry

@@ -7,6 +7,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
+from hashlib import sha256
+from os.path import commonprefix
 from pathlib import Path
 
 from ...desired.inventory.model import ClusterSpec
@@ -14,6 +16,7 @@ from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
 from ...errors import Damaged, Failed, Problem
 from ...etcd.files.bbolt import Malformed
+from ...etcd.files.revisions import Revisions
 from ...etcd.files.stored_cluster import stored_cluster
 from ...observed.diagnosis.split import describe_split
 from ...observed.state import ClusterState
@@ -25,9 +28,10 @@ from ..backups.stored.manifest import name_of
 from ..backups.stored.seal import SUFFIX as SEALED
 from ..backups.surviving_logs import Survivor
 from ..compare.differences import History, differences
-from .other_keys import OtherKeys, other_keys, read_digests
 
 LONGEST_PREFIX = 60  # in bytes; the advised command cuts a longer one, and so selects more keys
+Digests = dict[bytes, bytes]
+"""The digest of each key's value."""
 
 
 @dataclass(frozen=True)
@@ -154,3 +158,41 @@ def _have_diverged(kept: History, given_up: History, *, has_older_log: bool) -> 
     if has_older_log and kept.compacted < given_up.last <= kept.last:  # `kept` covers its last revision
         return False
     return stored_cluster(kept.path).peer_urls != stored_cluster(given_up.path).peer_urls
+
+
+@dataclass(frozen=True)
+class OtherKeys:
+    """The keys that are lost if one database is replaced by another. Falsy if there are none."""
+
+    missing: tuple[bytes, ...]
+    different: tuple[bytes, ...]
+    """The keys that both databases have, with different values."""
+
+    def __bool__(self) -> bool:
+        return bool(self.missing or self.different)
+
+    @property
+    def prefixes(self) -> list[bytes]:
+        """One prefix for each first byte, as long as possible: `/app/a`, `/app/b` and `x1` give `/app/` and `x1`."""
+        by_first_byte: dict[int, list[bytes]] = {}
+        for key in (*self.missing, *self.different):
+            by_first_byte.setdefault(key[0], []).append(key)
+        return sorted(commonprefix(keys) or b"" for keys in by_first_byte.values())  # noqa: RUF071 (keys, not paths)
+
+
+def read_digests(database: Path) -> Digests:
+    """Read the keys that exist at the last revision. Those with a lease are left out: their owners write them again."""
+    digests: Digests = {}
+    for revision in Revisions(database):
+        if revision.deleted or revision.leased:
+            digests.pop(revision.key, None)
+        else:
+            value, _ = revision.content()
+            digests[revision.key] = sha256(value).digest()
+    return digests
+
+
+def other_keys(given_up: Digests, retained: Digests) -> OtherKeys:
+    missing = sorted(given_up.keys() - retained.keys())
+    different = sorted(key for key in given_up.keys() & retained.keys() if given_up[key] != retained[key])
+    return OtherKeys(tuple(missing), tuple(different))

@@ -17,7 +17,10 @@ Dangers, and what is done about them:
 - The backup may be forged. The plan and the question warn if no signature or journal proves its origin.
 - The restore may be a mistake, or be interrupted. The old data is moved aside, and `restore --undo` brings it back. A
   second run continues the first, and keeps the same old data. If the same backup already serves, the second run only
-  does the remaining steps, however late it comes. For a run that has finished but failed, see `repeated_restore.py`.
+  does the remaining steps, however late it comes.
+- A script may repeat a restore that failed after it had replaced the data, as for a client's dead host, and lose newer
+  writes. So the hosts record that work is left. The run is not kept unfinished instead, because a dead host would then
+  block every later restore of that backup.
 """
 
 from __future__ import annotations
@@ -31,12 +34,17 @@ from ...desired.inventory.model import ClusterSpec
 from ...engine.confirmation import confirm_and_execute
 from ...engine.installation.choice import installation_of
 from ...engine.rollout.checks.quota import refuse_beyond_quota
+from ...engine.rollout.restore_state import RestoreNote, describe_run, finishing_task
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
+from ...errors import Refused, mark_unchanged
 from ...etcd.files.bbolt import size_for_quota
 from ...local.background import start_in_background
+from ...observed.state import ClusterState
 from ...plan.quorum_gate import Risk
 from ...plan.step import LossNote, Plan, Stage
+from ...values.codes import Coded
+from ...values.dangers import Circumstance, Danger
 from ..backups.drill import DrillSite
 from ..backups.fetch import FetchedBackup
 from ..backups.fetch_from_host import ChosenBackup, HostCopy
@@ -48,7 +56,6 @@ from . import backup_checks, other_members, rebuild, resume, revisions
 from .better_copies import better_copies
 from .hints import UNDO_HINT, hint_on_failure
 from .rebuild import Rebuild
-from .repeated_restore import repetition
 from .restore_certificates import new_ca_dangers, refuse_new_ca_for, restore_certificates
 from .trial_restore import trial_notes, trial_restore
 from .verify_members import edited_content
@@ -164,3 +171,38 @@ def _prepare_and_switch(
     expected = edited_content(content, job.snapshot, job.final_snapshot)
     with hint_on_failure(UNDO_HINT):
         rebuild.switch_and_verify(session, job, replace(restore_plan, stages=rebuild.switch(job)), expected)
+
+
+def repetition(job: Rebuild, backup: FetchedBackup, revision: int | None) -> Plan:
+    """Return the danger of this restore if it tries the last one again; else nothing. `revision` is the backup's."""
+    last = job.installation.read_note(job.state)
+    if last is None or job.interrupted_run or not _is_second_try(last, backup):
+        return Plan("")
+    if _has_no_newer_writes(job.state, last, revision):
+        return Plan("")
+    if not resume.is_in_place(job.installation.session, last, job.state):
+        return Plan("")
+    danger = Danger(
+        Circumstance.REPEATS_RESTORE,
+        f"{describe_run(last, job.at)}, has replaced the data already: a second restore would lose the writes since",
+    )
+    hint = f"run `{finishing_task(job.cluster, last)}`, which does the work that it has left, and keeps all writes"
+    objection = mark_unchanged(Refused(Coded(danger.code, danger), hint))
+    return Plan("").with_dangers([danger]).with_objection(objection)
+
+
+def _is_second_try(last: RestoreNote, backup: FetchedBackup) -> bool:
+    """Whether the `last` run has left work, and its command could choose this backup: `latest` may be newer by now."""
+    if last.task != "restore" or last.is_undo or (last.done and not last.work_left):
+        return False
+    is_of_restored_data = backup.manifest is not None and backup.manifest.cluster_id == last.cluster_id
+    return backup.checksum == last.source or is_of_restored_data
+
+
+def _has_no_newer_writes(state: ClusterState, last: RestoreNote, backup_revision: int | None) -> bool:
+    """Whether the cluster is seen at the backup's revision, or at the one to which the `last` run has raised it."""
+    newest = max((endpoint.revision for endpoint in state.endpoints.values()), default=0)
+    raised = revisions.lowest_first_revision(last.began)
+    if backup_revision == 1:  # a snapshot without writes is raised from 0
+        raised -= 1
+    return state.has_quorum and newest in (backup_revision, raised)

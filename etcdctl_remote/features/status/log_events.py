@@ -15,7 +15,6 @@ from ...observed.member.log_secrets import without_secrets
 from ...remote.host import Command, Host
 from ...remote.runners import OUR_UNIT, Runner, Unit
 from ...values import untrusted
-from . import plain_log
 
 SECONDS = 5
 """The time limit for reading a journal. Older lines, which are not reached in that time, are left out."""
@@ -24,6 +23,41 @@ LINES = 5000
 _LINE = re.compile(r"([0-9]{1,10}\.[0-9]{6}) \S+ (\S+?)\[[0-9]+\]: (.*)")  # TIME HOST PROGRAM[PID]: MESSAGE
 _DURATION = re.compile(r"([0-9]{1,12}(?:\.[0-9]{1,9})?)(h|ms|m|s|µs|ns)")
 _UNITS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "µs": 1e-6, "ns": 1e-9}
+_PACKAGE = re.compile(r"\A(embed|etcdserver|rafthttp|wal): ")
+"""The Go package's name before a message. etcd leaves it out when it writes to the journal itself."""
+_RAFT = re.compile(r"raft[0-9/]{10} [0-9:]{8} INFO: (.*)")
+_QUOTED = r'(?:[^"\\]|\\.)*'  # the text between two quotes, with backslash escapes
+_MESSAGES = {
+    "slow fdatasync": r"sync duration of (?P<took>\S+), expected less than \S+",
+    "leader failed to send out heartbeat on time": (
+        r"failed to send out heartbeat on time \(exceeded the \S+ timeout for (?P<took>[^ ,]+), to \w+\)"
+    ),
+    "apply request took too long": (
+        rf'(?:read-only \w+ )?request "(?P<request>{_QUOTED})" with result "(?P<response>{_QUOTED})" '
+        r"took too long \((?P<took>\S+)\) to execute"
+    ),
+    # 3.4 also logs "became inactive", but without the error. So we take the line before it, which has the error.
+    "peer became inactive": r"failed to read (?P<peer_id>\w+) on stream [\w ]+ \((?P<error>.*)\)",
+    "peer became active": r"peer (?P<peer_id>\w+) became active",
+    "rejected connection": (
+        rf'rejected connection from "(?P<remote_addr>[^"]*)" \(error "(?P<error>{_QUOTED})", '
+        rf'ServerName "(?P<server_name>{_QUOTED})".*'
+    ),
+    "invalid authentication was requested": r"invalid authentication request to user (?P<user>.*) was issued",
+    "failed to apply request": (
+        rf'failed to apply request "(?P<request>{_QUOTED})" with response .* to execute, err is (?P<error>.*)'
+    ),
+}
+"""The pattern of each message of 3.4, by the text that later versions log. The groups become their fields."""
+TEXTS = (
+    "sync duration of ",
+    "failed to send out heartbeat on time",
+    " took too long (",
+    "failed to read & on stream ",
+    " became active",
+    "invalid authentication request",
+)
+"""What `diagnose/log.sh` searches for to find the messages that 3.4 words differently. `A&B` needs both texts."""
 
 
 class EventKind(enum.Enum):
@@ -75,7 +109,7 @@ _TEXTS = (
     *(f"!{EventKind.REJECTED.value}&{error}" for error in _ONLY_CLOSED),
     *(f"{EventKind.WRITE_DENIED.value}&{error}" for error in _DENIALS),
     *(kind.value for kind in EventKind if kind is not EventKind.WRITE_DENIED),
-    *plain_log.TEXTS,
+    *TEXTS,
 )
 """What `diagnose/log.sh` looks for. `A&B` matches a line that has both texts, and a leading `!` drops such a line."""
 
@@ -143,7 +177,7 @@ def _event(line: str) -> LogEvent | None:
 
 def _event_at(at: float, text: str, *, systemd: bool) -> LogEvent | None:
     """Recognise an event by its message alone: a client's key in the other fields could contain any of our texts."""
-    entry = plain_log.to_structured(LogEntry.read(text))
+    entry = to_structured(LogEntry.read(text))
     if _PLAIN_SIGNAL.fullmatch(entry.text):
         return LogEvent(at, EventKind.PLAIN_SIGNAL)
     if EventKind.GATEWAY_FAILED.value in entry.text:
@@ -161,3 +195,21 @@ def _is_left_out(event: LogEvent) -> bool:
     if event.kind is EventKind.REJECTED:
         return "peer endpoint" in event.text or any(text in error for text in _ONLY_CLOSED)
     return event.kind is EventKind.WRITE_DENIED and error not in _DENIALS
+
+
+def to_structured(entry: LogEntry) -> LogEntry:
+    """Give a message of 3.4 the text and fields of later versions. Any other entry is returned as it is."""
+    if entry.fields:
+        return entry
+    if raft := _RAFT.fullmatch(entry.text):
+        return LogEntry(entry.level, raft[1], {"logger": "raft"})
+    text = _PACKAGE.sub("", entry.text.rstrip())
+    for message, pattern in _MESSAGES.items():
+        if match := re.fullmatch(pattern, text):
+            fields = {name.replace("_", "-"): _unescape(value) for name, value in match.groupdict().items()}
+            return LogEntry(entry.level, message, fields)
+    return entry
+
+
+def _unescape(text: str) -> str:
+    return re.sub(r'\\(["\\])', r"\1", text)

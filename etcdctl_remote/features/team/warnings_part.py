@@ -2,14 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from ...engine.change import ChangeRun, Part
+from ...engine.rollout.lost_certificates import require_certificates
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
+from ...pki import chain, history
+from ...pki.authority import plain_name
+from ...pki.clients.issued import read_register
+from ...pki.from_nodes import BUNDLES
 from ...plan.step import Plan
-from . import inventory_check, old_store
+from ...values.dangers import Danger, Purpose
+from . import by_certificates, inventory_check, store_check
 from .inventory_check import Revert
+
+COMES_BACK = {
+    history.AUTHORITIES: "the old CAs come back: clients with a certificate from a newer CA are locked out",
+    history.NODES: "the nodes' old keys come back: if they have leaked, run `rotate-certs --ca` afterwards",
+    history.REVOCATIONS: "certificates that were revoked since work again: revoke them again afterwards",
+    history.SECRETS: "the old secrets for etcd's auth come back: `rotate-certs --ca` replaces them",
+    history.CLIENTS: "the clients' old keys come back: `rotate-certs --force` replaces them",
+    history.PASSWORDS: "the clients' old passwords may come back: `rotate-certs --passwords` replaces them",
+}
 
 
 class WarningsPart(Part):
@@ -19,7 +34,7 @@ class WarningsPart(Part):
         self._policy = policy
         self._warnings = inventory_check.warn_or_refuse(session, policy, reverts)
         if session.access.outdated_parts and policy.outdated:  # the store is old, and `--outdated` was given
-            self._warnings = self._warnings.then(old_store.dangers(session))
+            self._warnings = self._warnings.then(dangers(session))
 
     def forecast(self, plan: Plan) -> Plan:
         return self._warnings
@@ -28,3 +43,34 @@ class WarningsPart(Part):
         if self._warnings.dangers and self._policy.sets_recipients:
             change.confirm(self, plan).guards.record_change()  # no step would record new recipients
         return change.forecast(self, plan)
+
+
+def dangers(session: Session) -> Plan:
+    """Warn of each outdated part of the store. If hosts still have their files, also name the CAs and serials."""
+    consequences = (
+        consequence for part, consequence in COMES_BACK.items() if part in session.access.outdated_parts
+    )
+    warnings = (
+        Danger(Purpose.STORE_OUTDATED, line) for line in (store_check.describe(session), *consequences)
+    )
+    return Plan("").with_dangers(warnings).with_notes(_details(session))
+
+
+def _details(session: Session) -> Iterator[str]:
+    generation = require_certificates(session)
+    files_by_host, _ = session.fleet.ask_all(
+        lambda host: by_certificates.read_public_files(session.cluster, host), "read certificates"
+    )
+    holders = {
+        certificate.leaf.serial: certificate.name for certificate in read_register(session.certs.store().root)
+    }
+    unrevoked: set[str] = set()
+    for files in files_by_host.values():
+        unrevoked |= by_certificates.lost_revocations(generation, files)
+    for serial in sorted(unrevoked):
+        holder = f" of {holders[serial]}" if serial in holders else ""
+        yield f"the revoked certificate{holder} works again, until you run `certs.revoke --serial {serial}`"
+    host_bundles = b"".join(files.get(name, b"") for files in files_by_host.values() for name in BUNDLES)
+    for ca in dict.fromkeys(chain.load(generation.ca_bundle + generation.peer_ca_bundle)):
+        if host_bundles and chain.pem([ca]).strip() not in host_bundles:  # in the store, but on no host
+            yield f"the dropped CA {plain_name(ca.subject)!r} is trusted again"

@@ -70,7 +70,7 @@ _DAMAGE = {  # each kind of damage, with the pattern of its log lines
         r"|'?put'? with (?:an )?unexpected smaller revision|range failed to find revision pair"
     ),
 }
-NOT_DAMAGE = (
+NOT_DAMAGE = re.compile(
     "permission denied|read-only file system|already locked|too many open files|cannot allocate memory"
     "|no space left on device"
 )
@@ -244,7 +244,7 @@ KNOWN_CAUSES: tuple[Cause, ...] = (
     ),
     *(
         _cause(
-            rf"^(?!.*(?:{NOT_DAMAGE})).*(?:{pattern})",
+            rf"^(?!.*(?:{NOT_DAMAGE.pattern})).*(?:{pattern})",
             f"its data directory is damaged: {symptom}",
             "do not repair or delete it by hand; run {new_data}",
             Topic.DATA,

@@ -8,6 +8,8 @@ the answer is unusual, there is no result and the caller falls back to `etcdctl`
 
 from __future__ import annotations
 
+import json
+import re
 import ssl
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future
@@ -37,7 +39,7 @@ from ...remote.host import Host, dial_or_relay
 from ...values import untrusted
 from ...values.secret import Login
 from ..certificates.tls import HTTP1, HTTP2
-from . import etcdctl, raft_status
+from . import etcdctl
 from .member_state import Endpoint, Member
 
 if TYPE_CHECKING:
@@ -54,6 +56,9 @@ _IDS = {"ID", "cluster_id", "member_id", "leader"}
 _POSITIONS = {"revision", "raft_term", "raftTerm", "raftIndex", "raftAppliedIndex"}
 _NUMBERS = _IDS | _POSITIONS | {"dbSize", "dbSizeInUse"}
 """The gateway sends 64-bit numbers as strings."""
+PATH = "/debug/vars"
+"""etcd 3.4 to 3.7 serve it on the client port, without a login."""
+_ID = re.compile(r"[0-9a-f]{1,16}")
 
 
 @dataclass(frozen=True)
@@ -182,7 +187,7 @@ class MemberConnections:
     def ids_in_raft(self, host: Host, address: str, port: int) -> frozenset[int]:
         """Ask a leader which members its raft knows; empty if that fails."""
         with suppress(*ERRORS), closing(self._gateway(host, address, port, TIMEOUT)) as gateway:
-            return raft_status.replicated_ids(gateway.get(raft_status.PATH))
+            return replicated_ids(gateway.get(PATH))
         return frozenset()
 
     def lacks_leader(self, host: Host, address: str, port: int) -> bool:
@@ -218,3 +223,12 @@ def _with_numbers(answer: Any) -> Any:
         key: untrusted.digits(value) if key in _NUMBERS and isinstance(value, str) else _with_numbers(value)
         for key, value in answer.items()
     }
+
+
+def replicated_ids(page: str) -> frozenset[int]:
+    """Return the voters and learners to which a leader sends its log. Empty for a follower, or for any other page."""
+    try:
+        progress = json.loads(page)["raft.status"]["progress"]
+        return frozenset(int(untrusted.matching(_ID, id), 16) for id in progress)
+    except (ValueError, LookupError, TypeError, RecursionError):
+        return frozenset()

@@ -196,12 +196,12 @@ _MIN_SNAPSHOT_BYTES = 512
 class Incomplete(Failed):
     """The snapshot did not arrive completely."""
 
-    def __init__(self, host: str, about: str, why: str, size: int, stderr: str = "") -> None:
+    def __init__(self, host: str, about: str, why: str, size: int, etcd_log: str = "") -> None:
         super().__init__(
             f"{host}: {about}: {why} ({size} bytes received)", "check `health`, then run the task again"
         )
         self.why = why
-        self.stderr = stderr  # only its end
+        self.etcd_log = etcd_log  # only its end
 
 
 def read(path: Path) -> Sums:

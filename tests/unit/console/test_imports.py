@@ -7,25 +7,25 @@ import pytest
 
 HEAVY = ("rich", "paramiko", "fabric", "cryptography", "pydantic", "jinja2", "yaml")
 MODULES = (
-    "terminal.ask",
-    "views.certificates",
-    "terminal.clean",
-    "terminal.failures",
-    "views.audit",
-    "views.health",
-    "views.logs",
-    "terminal.output",
-    "run.plans",
-    "run.progress",
-    "views.reports",
-    "terminal.style",
-    "terminal.tables",
+    "console.terminal.ask",
+    "console.terminal.clean",
+    "console.terminal.failures",
+    "console.terminal.output",
+    "console.terminal.style",
+    "console.terminal.tables",
+    "console.run.plans",
+    "console.run.progress",
+    "features.certificates.views.certificates",
+    "features.status.views.audit",
+    "features.status.views.health",
+    "features.status.views.logs",
+    "features.status.views.reports",
 )
 
 
 @pytest.mark.parametrize("module", MODULES)
 def test_nothing_heavy_is_imported(module: str) -> None:
-    assert heavy_imports(f"import etcdctl_remote.console.{module}") == []
+    assert heavy_imports(f"import etcdctl_remote.{module}") == []
 
 
 def test_a_run_without_a_terminal_never_loads_rich() -> None:

@@ -22,7 +22,7 @@ from etcdctl_remote.local.spool import refuse_full, spool, write
 KILLED_RUN_SCRIPT = """
 import os, signal, sys
 from pathlib import Path
-from etcdctl_remote.backups.spool import spool
+from etcdctl_remote.local.spool import spool
 with spool(Path(sys.argv[1])) as folder:
     (folder / "demo.db").write_text("secret")
     print(folder.name, flush=True)

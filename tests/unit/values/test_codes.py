@@ -55,7 +55,7 @@ no-other-leader, no-peer-link, no-quorum, no-response, no-spare, no-tls, no-writ
 not-checked, not-in-inventory, not-in-plan, not-installed, not-managed, not-ours, not-replaceable, not-running,
 only-voter, other-version, outage, password-change-unfinished, patroni-paused, plain-clients, quorum-unknown,
 quota-nearly-full, replaceable, restart-pending, restarting, restore-leftovers, restore-unfinished, revision-fell,
-keys-still-work, limits-need-auth, revocation-unfinished,
+change-running, change-unfinished, keys-still-work, last-endpoint, limits-need-auth, revocation-unfinished,
 schedule-failed, schedule-incomplete, security-holes, serves-alone, several-clusters, spare-in-use, start-unguarded,
 store-missing, store-not-shared, store-outdated, tls-differs, told-to-stop, too-few-voters, too-slow, unhealthy,
 unit-disabled, unknown-data, unknown-version, unreachable, upgrade-unfinished, v2-clients, v2-keys,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
@@ -11,7 +11,6 @@ from ....observed.diagnosis.start_sources import Launch, SourceKind, StartSource
 from ....remote.runners import Unit
 from ....values import untrusted
 from . import config
-from .edited_unit import after_reload
 from .found import FoundEtcd
 from .platforms import KnownPlatform, platform_of_unit
 from .processes import OUR_VARIABLE, EtcdProcess, Facts
@@ -22,6 +21,17 @@ _DIRECTORIES = {  # for each variable that systemd sets: the unit's option, and 
     "STATE_DIRECTORY": ("StateDirectory", "/var/lib"),
     "CONFIGURATION_DIRECTORY": ("ConfigurationDirectory", "/etc"),
 }
+_COMMANDS = ("ExecStartPre", "ExecStart", "ExecStop", "ExecStopPost")
+_SHOWN_UNCHANGED = (  # the options that `systemctl show` prints as the file has them
+    "User",
+    "Group",
+    "SupplementaryGroups",
+    "WorkingDirectory",
+    "StateDirectory",
+    "ConfigurationDirectory",
+    "Environment",
+)
+_FROM_FILES = (*_COMMANDS, *_SHOWN_UNCHANGED, "EnvironmentFiles")  # the lines of its output that are replaced
 
 
 @dataclass(frozen=True)
@@ -177,3 +187,26 @@ def _declared_etcd(service: FoundService) -> FoundEtcd:
             if setting.source.path_in_unit
         },
     )
+
+
+def after_reload(shown: str, settings: str) -> str:
+    """Put the `settings` of a unit's files into the output of `systemctl show`; empty if only systemd can tell.
+
+    Only systemd can tell if a specifier such as `%i` is left in the settings, or if a reload generates the unit anew.
+    """
+    files = [StartSource(SourceKind.UNIT, text=settings.replace("%%", "%"))]  # `%%` is a literal `%`
+    has_specifier = "%" in settings.replace("%%", "")
+    if has_specifier or "FragmentPath=/run/systemd/generator" in shown or not option(files, "ExecStart"):
+        return ""
+    other_lines = (line for line in shown.split("\n") if line.partition("=")[0] not in _FROM_FILES)
+    return "\n".join((*other_lines, *_as_shown(files)))
+
+
+def _as_shown(files: list[StartSource]) -> Iterator[str]:
+    for key in _SHOWN_UNCHANGED:
+        yield from (f"{key}={line.value}" for line in option(files, key))
+    for line in option(files, "EnvironmentFile"):
+        yield f"EnvironmentFiles={line.value.removeprefix('-')} (ignore_errors=no)"
+    for key in _COMMANDS:  # `-@:+!` are systemd's prefixes of a command
+        for line in option(files, key):
+            yield f"{key}={{ argv[]={line.value.lstrip('-@:+!')} ; ignore_errors=no }}"

@@ -72,7 +72,7 @@ class SnapshotFromData(OnAnyMember):
                     f"{self.host}: its data is damaged, and etcd cannot start with it: {error.why}",
                     "recover from another node, or restore a backup",
                 ) from error
-            if (panic := _PANIC.search(error.stderr)) and not re.search(NOT_DAMAGE, error.stderr):
+            if (panic := _PANIC.search(error.etcd_log)) and not NOT_DAMAGE.search(error.etcd_log):
                 raise CrashesEtcd(
                     f"{self.host}: etcd crashes on a copy of its data: {untrusted.line(panic[1])}",
                     "run `recover --salvage`, or restore a backup",

@@ -5,7 +5,8 @@ the cluster was rebuilt with another id in that period, one is kept for each id.
 drill (test restore), and nothing suggests that its data is not the cluster's true data.
 
 A backup dated in the future is always kept, and does not count for any period. The backups on both sides of a recent loss
-of data stay too, whatever the policy says: see `losses.py`. So do those with writes that were given up: `given_up.py`.
+of data stay too, whatever the policy says: see `losses.py`. So do those with writes that were given up, until the
+operator deletes them: no later backup can take their place.
 The last backup from before a change of version stays as long as those around a loss.
 
 The policy is applied to several selections of the backups, in *passes*. A backup stays if any pass keeps it:
@@ -25,7 +26,6 @@ from datetime import UTC, datetime
 
 from ....desired.inventory.model import KeepSpec, Version
 from . import order
-from .given_up import find_given_up
 from .losses import is_recent, recent_losses
 from .manifest import Manifest
 from .marks import BackupMark, Marks, marked
@@ -192,3 +192,26 @@ def _one_per_period(period: str, newest_first: list[Manifest], count: int) -> It
         for candidates in by_cluster.values():
             counting = [backup for backup in candidates if backup.counts]
             yield counting[0] if counting else candidates[0]
+
+
+def find_given_up(newest_first: Sequence[Manifest], marks: Marks) -> list[Manifest]:
+    """List the sides that `recover` has saved, the newer backups that it has passed over, and the ends of lost histories."""
+    passed_over = marked(marks, BackupMark.GIVEN_UP)
+    by_recover = [backup for backup in newest_first if backup.is_side or backup.name in passed_over]
+    return [*by_recover, *_doubted_before_rebuild(newest_first)]
+
+
+def _doubted_before_rebuild(newest_first: Sequence[Manifest]) -> Iterator[Manifest]:
+    """Yield the last backup of each former cluster ID, if its data was in doubt: `latest` has then skipped it.
+
+    It has what a cluster wrote after it had lost its data, or what a member had while there was no quorum.
+    """
+    last_by_cluster: dict[int, Manifest] = {}
+    for backup in newest_first:
+        if backup.cluster_id and not (backup.is_side or backup.failed):  # the ID is 0 if it is unknown
+            last_by_cluster.setdefault(backup.cluster_id, backup)
+    of_former_clusters = list(last_by_cluster.values())[1:]
+    for backup in of_former_clusters:
+        is_empty = backup.key_count is not None and backup.key_count.keys == 0
+        if backup.objection and not is_empty:
+            yield backup

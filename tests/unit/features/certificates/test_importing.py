@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.inventory.model import ClusterSpec, PkiSpec
+from etcdctl_remote.desired.inventory.model import ClusterSpec, PkiSpec, Version
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.features.certificates.importing import Use, read_candidate
 from etcdctl_remote.features.certificates.init import Imports, InitResult, certs_init
@@ -24,7 +24,12 @@ from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.values.secret import Secret
 from tests.unit.pki import handshakes, openssl
-from tests.unit.pki.stores import contents
+from tests.unit.pki.stores import NODES, contents
+
+
+@pytest.fixture
+def cluster(tmp_path: Path) -> ClusterSpec:
+    return ClusterSpec("demo", Version(3, 6, 14), NODES, tmp_path / "inventory.yaml")
 
 
 @pytest.fixture

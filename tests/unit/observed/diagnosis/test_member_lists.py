@@ -10,7 +10,7 @@ import pytest
 from etcdctl_remote.engine.rollout.membership import refuse_wrong_lists
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.diagnosis.member_lists import lists_member_without_node, without_zombies
-from etcdctl_remote.observed.member.raft_status import replicated_ids
+from etcdctl_remote.observed.member.answers import replicated_ids
 from etcdctl_remote.observed.state import ClusterState
 from tests.unit.observed.host_states import (
     IDS,
