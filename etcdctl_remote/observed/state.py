@@ -232,6 +232,8 @@ class ClusterState:
     """Which of several clusters that answer is the inventory's; None if that cannot be told, or one answers."""
     rebuild_advice: str = ""
     """How the best copy of the data comes back, if all copies were ranked and a start of the members is not enough."""
+    may_have_zombies: bool = False
+    """Whether a member without a node is listed, and the leader could not be asked whether raft knows it."""
 
     @property
     def endpoints(self) -> dict[str, Endpoint]:

@@ -68,7 +68,8 @@ def none_runs(nodes: Collection[str]) -> Gate:
 
     def gate(state: ClusterState) -> str | None:
         unreachable = [node for node in sorted(nodes) if node in state.unreachable]
-        running = [node for node in sorted(nodes) if node in state.hosts and state.hosts[node].unit.running]
+        units = {node: state.hosts[node].unit for node in sorted(nodes) if node in state.hosts}
+        running = [node for node, unit in units.items() if unit.running or unit.stray]
         reasons = [f"{node}: {state.unreachable[node]}" for node in unreachable]
         reasons += [f"{node}: etcd is running" for node in running]
         return "; ".join(reasons) or None

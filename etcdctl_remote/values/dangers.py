@@ -40,6 +40,7 @@ class Circumstance(StrEnum):
     KNOWN_BUGS = "known-bugs"
     LETS_IN = "lets-in"
     LOCKS_OUT = "locks-out"
+    MAYBE_ZOMBIE = "maybe-zombie"
     NO_BACKUP = "no-backup"
     NO_TLS = "no-tls"
     NOT_COMPARED = "not-compared"

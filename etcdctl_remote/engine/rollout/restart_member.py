@@ -129,14 +129,20 @@ def refuse_obstacles(
 
 
 def stop_all_stages(
-    cluster: ClusterSpec, up: Collection[str], state: ClusterState, *, replaced: bool = False
+    cluster: ClusterSpec,
+    up: Collection[str],
+    state: ClusterState,
+    *,
+    replaced: bool = False,
+    at_once: bool = False,
 ) -> Iterator[Stage]:
     """Stop all members, the leader last. Otherwise it waits seconds to transfer leadership to a stopping member.
 
-    Pass `replaced` if their data is replaced next: then all stop at once. `up` are the nodes whose members run.
+    Pass `replaced` if their data is replaced next, and `at_once` if it does not matter whose log ends up the longest.
+    `up` are the nodes whose members run.
     """
     follower_urls = [cluster.peer_url(cluster.node(name)) for name in up if name != state.leader]
-    waits_for = {state.leader: tuple(follower_urls)} if not replaced else {}
+    waits_for = {state.leader: tuple(follower_urls)} if not at_once else {}
     steps = tuple(
         StopEtcd(
             name, after=waits_for.get(name, ()), replaced=replaced, runner=require_runner(state.hosts[name])

@@ -16,7 +16,7 @@ from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout.checks.misplaced_data import describe_changed_paths
 from ...engine.rollout.checks.safety import refuse_unreachable
 from ...engine.rollout.lost_certificates import require_certificates
-from ...engine.rollout.restart_member import stop_all_stages
+from ...engine.rollout.restart_member import refuse_obstacles, stop_all_stages
 from ...engine.rollout.uninstall import OUR_DATA, installed_paths, kept_log_files, uninstall_steps
 from ...engine.session.consent import Consent
 from ...engine.session.ownership import may_change, refuse_foreign, refuse_other_store
@@ -108,6 +108,7 @@ def plan(
     }
     refuse_foreign(foreign)
     _refuse_changed_paths(cluster, our_hosts)
+    refuse_obstacles(state, (name for name, host in our_hosts.items() if host.unit.stray))
     removals = tuple(
         step
         for name, host in our_hosts.items()

@@ -32,6 +32,7 @@ from ...plan.quorum_gate import Act, Intent
 from ...plan.step import Gate, Stage, StageKind, Step
 from ...plan.steps.membership import RemoveMember
 from ...plan.steps.node import StopEtcd
+from ...values.dangers import Circumstance, Danger
 from ..adoption.old_units import replace_old_unit
 from .target import Target
 
@@ -219,4 +220,14 @@ def node_notes(leaver: Leaver) -> Iterator[str]:
         yield (
             f"its certificates ({serials}) stay valid until {last_expiry:%Y-%m-%d}: if its keys may have leaked, "
             "revoke each one afterwards with `certs.revoke --serial SERIAL`"
+        )
+
+
+def zombie_dangers(target: Target, state: ClusterState) -> Iterator[Danger]:
+    """Only the leader's raft tells a dead member without a node from a zombie."""
+    if state.may_have_zombies and target.member and not target.node:
+        yield Danger(
+            Circumstance.MAYBE_ZOMBIE,
+            f"the leader could not be asked whether {target.name} is a real member. If it is only left over from a restore "
+            "with etcdctl 3.4, its removal crashes every member (etcd-io/etcd#20967)",
         )

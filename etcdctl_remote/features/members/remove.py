@@ -108,7 +108,7 @@ def plan(leaver: Leaver, state: ClusterState) -> Plan:
         f"remove {target.name} from {cluster.name}",
         tuple(stage for stage in stages if stage.steps),
         (*notes, *leave.node_notes(leaver)),
-    )
+    ).with_dangers(leave.zombie_dangers(target, state))
 
 
 def _refuse_only_voter(leaver: Leaver, state: ClusterState) -> None:

@@ -66,7 +66,9 @@ def plan(leaver: Leaver, state: ClusterState) -> Plan:
     if node in state.hosts and can_rejoin(state.hosts[node]):
         note += f", or put {node} back into the inventory and run `replace-node --name {node}`"
     notes = (LossNote(note), *leave.alarm_notes(target, state))
-    return Plan(title, stages, notes).with_dangers(_dangers(state, node))
+    return Plan(title, stages, notes).with_dangers(
+        (*_dangers(state, node), *leave.zombie_dangers(target, state))
+    )
 
 
 def _dangers(state: ClusterState, node: str) -> Iterator[Danger]:

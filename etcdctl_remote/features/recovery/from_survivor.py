@@ -56,7 +56,7 @@ def plan(job: Rebuild, choice: Choice, cost: str) -> Plan:
         f"{job.task} {job.cluster.name} from {chosen}",
         (
             *_before_stop(job, choice),
-            *rebuild.stop(job.installation, job.state),
+            *_stop(job),
             *_after_stop(job, choice.best),
         ),
         (*notes, cost, rebuild.undo_note(job), *rebuild.lost_undo_notes(job)),
@@ -82,6 +82,11 @@ def _before_stop(job: Rebuild, choice: Choice) -> tuple[Stage, ...]:
     )
 
 
+def _stop(job: Rebuild) -> Iterator[Stage]:
+    """Stop the leader of a cluster with a wrong list last. A successor's log would be newer than the chosen one."""
+    return rebuild.stop(job.installation, job.state, at_once=not nodes_with_wrong_list(job.state))
+
+
 def _after_stop(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:
     return (
         Stage(f"Copy the data of {best.node}", (rebuild.copy_data_step(job, job.state, best),)),
@@ -101,7 +106,7 @@ def copy_and_switch(session: ConfirmedSession, recovery: Plan, job: Rebuild, cho
     with rebuild.cleanup_on_failure(session, job):
         session.execute(replace(recovery, stages=_before_stop(job, choice)))
         with hint_next_best(sound_logs, choice.best), hint_on_failure(UNDO_HINT):
-            session.execute(replace(recovery, stages=tuple(rebuild.stop(job.installation, job.state))))
+            session.execute(replace(recovery, stages=tuple(_stop(job))))
             best = _recheck_choice(session, job.state, choice)
             saved_sides = save_sides(job.installation.session, job.state, choice.sides, job.note.aside)
             rebuild.switch_and_verify(session, job, replace(recovery, stages=_after_stop(job, best)))
@@ -111,6 +116,11 @@ def copy_and_switch(session: ConfirmedSession, recovery: Plan, job: Rebuild, cho
         )
 
 
+def _takes_leaders_data(state: ClusterState, choice: Choice) -> bool:
+    """Whether a working cluster is rebuilt only for its member list."""
+    return choice.best.node == state.leader and bool(nodes_with_wrong_list(state))
+
+
 def _recheck_choice(session: Session, state: ClusterState, choice: Choice) -> Survivor:
     """Read the logs again, because members take writes until they stop, and return the chosen one.
 
@@ -118,8 +128,10 @@ def _recheck_choice(session: Session, state: ClusterState, choice: Choice) -> Su
     """
     logs = read_logs(session, state)
     best = require_log(logs, choice.best.node)
+    loses_nothing = _takes_leaders_data(state, choice)  # so the plan has shown no newer log
     for name, old_log in choice.logs.items():
-        if name in logs and name not in choice.given_up and logs[name].rank > max(best.rank, old_log.rank):
+        accepted = best.rank if loses_nothing else max(best.rank, old_log.rank)
+        if name in logs and name not in choice.given_up and logs[name].rank > accepted:
             raise Failed(
                 f"the log of {name} has grown since the plan was made, and is newer than that of {best.node}. All "
                 "members are stopped, with their data",
@@ -165,7 +177,7 @@ def _describe_data(host: HostState, log: Survivor | None) -> str:
 def loss_note(state: ClusterState, size: int, choice: Choice) -> str:
     """Say, for the confirmation, which writes will be lost or may be. `size` is the old cluster's number of members."""
     best = choice.best
-    if best.node == state.leader and nodes_with_wrong_list(state) and not choice.given_up:
+    if _takes_leaders_data(state, choice) and not choice.given_up:
         # Nothing is lost: once all have stopped, `_recheck_choice` fails if another log is longer.
         return (
             f"all members get the data that their leader {best.node} has when they stop, and new member IDs"

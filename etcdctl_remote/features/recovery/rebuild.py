@@ -216,7 +216,7 @@ def write_note_stage(job: Rebuild) -> Stage:
     return job.installation.write_note(job.note, "Record where the current data will be kept")
 
 
-def stop(installation: Installation, state: ClusterState) -> Iterator[Stage]:
+def stop(installation: Installation, state: ClusterState, *, at_once: bool = True) -> Iterator[Stage]:
     """Plan to stop every member that runs, or that its runner (such as systemd or kubelet) may start again."""
     to_stop = [
         name
@@ -224,7 +224,7 @@ def stop(installation: Installation, state: ClusterState) -> Iterator[Stage]:
         if not (host.unit.idle and require_runner(host).acts_at_once)
     ]
     yield from installation.before_outage()
-    yield from stop_all_stages(installation.cluster, to_stop, state, replaced=True)
+    yield from stop_all_stages(installation.cluster, to_stop, state, replaced=True, at_once=at_once)
 
 
 def swap(job: Rebuild, suffix: str = "unused") -> Stage:

@@ -74,7 +74,9 @@ def recover(
     installation, present_state = installation_of(session).for_rebuild()
     cluster = installation.cluster
     note = installation.unfinished(present_state)
-    if note and present_state.has_quorum and _agrees_with_source(node, note):  # its new cluster serves
+    # A quorum with a wrong list is still the old cluster, which the interrupted run had not stopped yet.
+    new_cluster_serves = present_state.has_quorum and not nodes_with_wrong_list(present_state)
+    if note and new_cluster_serves and _agrees_with_source(node, note):
         return resume.finish(session, consent, note)
     # `state` is like `present_state`, but after an interrupted run it shows the data which that run has moved aside.
     interrupted, state = resume.find_data_to_recover(installation, present_state)

@@ -14,6 +14,7 @@ from ...engine.installation.choice import installation_of
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.session import Session
 from ...errors import Refused, UsageError, refuse_mistakes
+from ...observed.diagnosis.member_lists import advise_new_list, describe_wrong_lists
 from ...observed.health import MemberView
 from ...observed.state import ClusterState
 from ...plan import conditions
@@ -74,6 +75,8 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
         refusals = (*refusals, *with_code("needs-repair", filter(None, obstacles)))
         refusals = (*refusals, *with_code("last-endpoint", last_endpoints(session, set(nodes)).values()))
         refusals = refusals or tuple(_failed_trials(session, state, nodes))
+    if action in (Act.REMOVE, Act.PROMOTE) and (wrong := describe_wrong_lists(state)):
+        refusals = (*refusals, wrong.with_fix(advise_new_list(state)))
     return GateAnswer(action, tuple(nodes), view.members, replace(verdict, refusals=refusals))
 
 

@@ -110,7 +110,7 @@ class Recorder:
 
     def finish(self) -> None:
         """Record the task's last changes, and its end. A task that had nothing to do only adds what the record lacks."""
-        self._work.end()
+        self._work.end(complete=not self._journal.exit)
         last_record = self._session.records.last
         before = self._record
         if self._started:

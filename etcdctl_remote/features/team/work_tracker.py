@@ -17,6 +17,7 @@ class WorkTracker:
         self._others = records.unfinished
         self._at_start = tuple(records.unfinished)
         self._own = [work for work in self._at_start if takes_over(policy, work.ending)]
+        self._taken_over = tuple(self._own)
         for work in self._own:
             self._others.remove(work)
         self._latest = max((host.work.latest for host in records.hosts.values()), default=0)
@@ -38,5 +39,6 @@ class WorkTracker:
         self._latest = self._latest % MAX_WORK_NUMBER + 1  # only a forged number is that high
         self._own = [Work(self._latest, self._author, self._ending)]
 
-    def end(self) -> None:
-        self._own = []
+    def end(self, *, complete: bool) -> None:
+        """A run that has left hosts out has ended, but may not have finished the earlier work."""
+        self._own = [] if complete else list(self._taken_over)

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 
-from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.model import ClusterSpec, Version
 from ...values.codes import Coded
 from ...values.quantities import join_words, pluralize
 from ..member.matching import member_of
@@ -32,7 +32,11 @@ def without_zombies(state: ClusterState, in_raft: Collection[int]) -> ClusterSta
     hosts = {
         name: _without_zombies(host, _zombie_ids(state, host, in_raft)) for name, host in state.hosts.items()
     }
-    return replace(state, hosts=hosts)
+    versions = (
+        Version.parse_leading(status.version) for status in state.endpoints.values() if status.version
+    )
+    reads_database = any(version >= Version(3, 6, 0) for version in versions)
+    return replace(state, hosts=hosts, may_have_zombies=reads_database and not in_raft)
 
 
 def _without_zombies(host: HostState, ids: Collection[int]) -> HostState:

@@ -100,6 +100,9 @@ def test_our_member_with_a_broken_edit_and_then_with_a_stray_etcd(lab3):
     saved_cluster.restore(lab3)
     assert_edit_is_tried(lab3)
     assert_stray_is_named(lab3)
+    stray = execute(lab3.node("n2"), BY_HAND, "timeout 200").strip()
+    assert_all_name(lab3, f"process {stray}", {f"destroy --confirm {lab3.name}": exit_codes.REFUSED})
+    hand_back(lab3)
 
 
 def test_a_start_that_systemd_never_hears_of_is_no_success(cluster):

@@ -200,3 +200,13 @@ def test_status_names_a_killed_task_unless_plan_is_empty(terminal, edit, command
         if named:
             terminal.must(commands_in(named)[0])
             assert not unfinished(terminal), moment.title
+
+
+def test_a_repetition_that_leaves_a_client_out_does_not_end_the_killed_work(terminal):
+    kill_deploy(terminal, NEW_PORT)
+    terminal.world.take_away("app1")
+    assert terminal.run("deploy").code == exit_codes.FAILED
+    assert recorded_tasks(terminal) == ["deploy"]
+    terminal.world.bring_back("app1")
+    terminal.must("deploy")
+    assert recorded_tasks(terminal) == []

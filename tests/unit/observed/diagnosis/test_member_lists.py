@@ -9,6 +9,8 @@ import pytest
 
 from etcdctl_remote.engine.rollout.membership import refuse_wrong_lists
 from etcdctl_remote.errors import Refused
+from etcdctl_remote.features.members.leave import zombie_dangers
+from etcdctl_remote.features.members.target import Target
 from etcdctl_remote.observed.diagnosis.member_lists import lists_member_without_node, without_zombies
 from etcdctl_remote.observed.member.answers import replicated_ids
 from etcdctl_remote.observed.state import ClusterState
@@ -51,7 +53,13 @@ def test_only_raft_tells_a_zombie_at_another_address_from_a_dead_member():
     state = listing(member("n4"))
     assert without_zombies(state, IN_RAFT).hosts["n1"].zombies == (member("n4"),)
     assert without_zombies(state, {*IN_RAFT, IDS["n4"]}) == state
-    assert without_zombies(state, in_raft=()) == state
+    assert without_zombies(state, in_raft=()) == replace(state, may_have_zombies=True)
+
+
+@pytest.mark.parametrize(("in_raft", "codes"), [((), ["maybe-zombie"]), ({*IN_RAFT, IDS["n4"]}, [])])
+def test_a_removal_that_raft_cannot_vouch_for_is_a_danger(in_raft, codes):
+    state = without_zombies(listing(member("n4")), in_raft)
+    assert [danger.code for danger in zombie_dangers(Target("n4", None, member("n4")), state)] == codes
 
 
 def test_a_member_whose_addition_the_leader_has_not_applied_is_no_zombie():

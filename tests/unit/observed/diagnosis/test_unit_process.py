@@ -37,6 +37,19 @@ def test_a_start_that_systemd_still_waits_for_is_not_done(tmp_path, timeout, is_
     assert not may([Intent(Act.RESTART, "n2")], state).refusals
 
 
+def test_no_data_is_moved_from_under_a_stray_etcd(tmp_path):
+    desired = desired_cluster(tmp_path)
+    world = deployed_world(desired)
+    world.stop("n2")
+    state = world.observe()
+    assert not conditions.none_runs(["n2"])(state)
+    host = state.hosts["n2"]
+    state = replace(
+        state, hosts={**state.hosts, "n2": replace(host, unit=replace(host.unit, stray="process 7"))}
+    )
+    assert conditions.none_runs(["n2"])(state) == "n2: etcd is running"
+
+
 @pytest.fixture
 def holder(tmp_path):
     """Yield the id of a process named etcd, which has the database in `tmp_path` open."""
