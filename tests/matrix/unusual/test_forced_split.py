@@ -40,7 +40,9 @@ def test_a_split_behind_a_firewall_is_named_first_and_its_advice_keeps_both_side
 
     drive.must(lab3, "stop", "--confirm", lab3.name)
     execute(n3, FIREWALL, "-D")
-    print(drive.run(lab3, "status"), drive.run(lab3, "start", "-n"))
+    print(drive.run(lab3, "status"))
+    start = drive.run(lab3, "start", "--dry-run")
+    assert (start.code, "recover" in start.err) == (exit_codes.REFUSED, True), start
     output = drive.must(lab3, "recover", "--node", "n1", "--confirm", lab3.name).err
     assert "n3 has 1 key that n1 lacks" in output
     fetch = re.search(r"`(restore --from \S+ --prefix [^`]+?)(?: -i \S+)?`", output)[1]
