@@ -59,10 +59,9 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     if task_plan:
         refuse_different(session, state, dry_run=consent.dry_run)
         task_plan = node_users.with_missing_users(session, state, desired.generation, names, task_plan)
-    if consent.dry_run:
-        return task_plan
     if not task_plan:
-        _cancel_leaving(session, state, names)
+        if not consent.dry_run:
+            _cancel_leaving(session, state, names)
         return task_plan
 
     new_hosts.run_preflight(session, desired, state, task_plan, new_hosts.Turnover(names))

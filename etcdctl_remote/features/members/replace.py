@@ -70,7 +70,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     def replace_member(session: ConfirmedSession) -> None:
         hosts.plan_and_apply(session, state, change, lambda signed_hosts: plan(signed_hosts, state, change))
 
-    if task_plan and not consent.dry_run:
+    if task_plan:
         hosts.preflight(session, state, task_plan, new_hosts.Turnover(joining=[new], leaving=[old]))
     leaving_node = None if change.same_host else leaver.target.node
     if task_plan and confirm_and_execute(session, consent, task_plan, state, replace_member):
