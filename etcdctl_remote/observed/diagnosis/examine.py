@@ -19,6 +19,7 @@ from ..host.unit_state import YOUNG
 from ..member.member_state import Member
 from ..member.own_list import ask_own_list
 from ..state import ClusterState, HostState
+from .log_patterns import Topic
 from .log_reader import Failure, find_failure
 from .remedies import (
     Remedy,
@@ -66,7 +67,9 @@ def failure_in(observed: HostState, journal: Iterable[str]) -> Failure | None:
     failure = find_failure(observed.node, journal, running_at, new_data=command_for_lost_data(observed))
     if failure is None:
         return None
-    fix = failure.fix and wording_on(observed).say(Remedy.FIX_LOGGED, observed.node, fix=failure.fix)
+    fix = failure.fix
+    if fix and failure.kind is not Topic.MEMBER_LIST:
+        fix = wording_on(observed).say(Remedy.FIX_LOGGED, observed.node, fix=fix)
     # Only systemd logs the exit of a process. For any other runner, a missing process shows that etcd has exited.
     in_container = isinstance(runner_on(observed), Container | ContainerUnit) or kubelet_retries(observed)
     exited = not unit.running and (in_container or is_started_by_hand(observed))

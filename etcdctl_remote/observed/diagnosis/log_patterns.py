@@ -26,6 +26,8 @@ class Topic(Enum):
     """Something on the member's own host."""
     DATA = auto()
     """Its data is of no use any more. The fix depends on whether the others have a quorum."""
+    MEMBER_LIST = auto()
+    """Its fix is a task that also works on an attached cluster."""
     MEMORY = auto()
     SETTINGS = auto()
     SETUP = auto()
@@ -200,6 +202,7 @@ KNOWN_CAUSES: tuple[Cause, ...] = (
         r"failed to delete member from store",
         "its log has the removal of a zombie member, which etcd cannot apply (etcd-io/etcd#20967)",
         "run `recover --salvage`, which keeps the keys, and writes a new member list",
+        Topic.MEMBER_LIST,
     ),
     _cause(
         r"found data inconsistency with peers",

@@ -29,6 +29,7 @@ from ....observed.diagnosis.examine import LINES, failure_in
 from ....observed.diagnosis.first_identity import started_alone
 from ....observed.diagnosis.split import without_split
 from ....observed.diagnosis.start_obstacles import STARTUP_SECONDS
+from ....observed.diagnosis.unit_process import stray_process, unheard_start
 from ....observed.host.addresses import AddressFault
 from ....observed.host.answer import parse
 from ....observed.host.file_state import Marker
@@ -131,6 +132,7 @@ class AttachedObserver(Observer):
         causes = {
             name: host.failure.symptom for name, host in self.examine(state).hosts.items() if host.failure
         }
+        causes |= {name: str(start) for name, host in state.hosts.items() if (start := unheard_start(host))}
         return TimedOut(reason, "`status` says what to do, and `logs` shows etcd's last messages", causes)
 
     def certificates_of(self, host: Host) -> NodeCertificates:
@@ -239,7 +241,8 @@ class AttachedObserver(Observer):
         observed = read_host(self.cluster, self.connections.members[host.name], host)
         member = self._follow_restart(host, observed.unit.pid)
         config = self._config(host.name, member)
-        observed = replace(observed, installed=config, overrides=tuple(overrides(member.etcd)))
+        observed = replace(observed, installed=config)
+        observed = replace(observed, overrides=(*stray_process(observed), *overrides(member.etcd)))
         if not observed.unit.running or observed.unit.frozen:
             return observed, None
         silent = replace(observed, endpoint_error=f"etcd does not respond at {config.endpoint}")
