@@ -88,7 +88,8 @@ def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeyp
             ("replace-node", "--name", "n2", *confirm),
         ):
             drive.must(lab, *words)
-        drive.must(lab, "restore", "--from", "latest", *confirm, *adopting.allow_v2_loss(installer))
+        allowed = ("--allow", "locks-out", *adopting.allow_v2_loss(installer))  # its tokens are simple ones
+        drive.must(lab, "restore", "--from", "latest", *confirm, *allowed)
         drive.must(lab, "rotate-certs", "--ca", *confirm, *adopting.allow_unknown_clients(installer))
 
         # A declared client gets access only to its prefix.

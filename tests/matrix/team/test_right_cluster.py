@@ -116,7 +116,7 @@ def test_after_a_move_the_old_inventory_is_called_outdated(lab3, tmp_path):
     try:
         # An address that no run has left is a wish to move, in whichever folder.
         wish = folders.copy(lab3, tmp_path / "wish", "*.jsonl")
-        drive.edit_node(wish, "n3", new)
+        drive.edit_node(wish, "n3", f"{{host: {n3.address}, address: {new}}}")
         assert "new-address" in drive.run(wish, "status", "-o", "json").json()["advice_codes"]
 
         drive.must(lab3, "readdress", "-y", "--name", "n3", "--address", new)
