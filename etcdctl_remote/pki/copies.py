@@ -7,10 +7,7 @@ import shlex
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
-from ..desired.inventory.backup_locations import copy_command, is_address
-
-PKI = ".pki.age"
-"""Follows the name of the backup."""
+from ..desired.inventory.backup_locations import PKI, copy_command, is_address
 
 
 @dataclass(frozen=True)

@@ -554,8 +554,8 @@ def certs_restore(
 
     Example: `etcdctl-remote certs.restore --from demo-certs.tar.age`
     """
+    from ..desired.inventory.backup_locations import PKI
     from ..features.certificates.restore import restore as operation
-    from ..pki.copies import PKI
     from ..pki.store import Store
     from .runner.open_session import open_offline
 

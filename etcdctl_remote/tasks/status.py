@@ -13,7 +13,6 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..desired.inventory.durations import parse_duration
-from ..engine.session.cache import work_folder
 from ..engine.session.task_policy import StoreUse, read_policy
 from ..errors import Problem, UsageError
 from .runner.deferred import Deferred
@@ -361,6 +360,7 @@ def usage(
     from dataclasses import replace
 
     from ..desired.inventory.reader import load
+    from ..engine.session.cache import work_folder
     from ..features.status.usage import usage as operation
     from ..features.status.views.usage import UsageView, document
     from ..observed.diagnosis.remedies import OURS, wording_of

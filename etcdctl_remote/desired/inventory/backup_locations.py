@@ -21,6 +21,8 @@ KINDS = {
     "az": "az://container/prefix",
 }
 """The supported URL schemes, and the form of each."""
+PKI = ".pki.age"
+"""Follows the name of a backup in the name of the certificate store that was saved with it."""
 OPTIONS = ("endpoint", "region")
 """The query options of an `s3://` URL, for reaching a store that is not Amazon's."""
 ALL = f"a folder, {', '.join(KINDS.values())}"  # all forms, for messages

@@ -14,7 +14,7 @@ from ..etcd import logs, versions
 from ..etcd.settings import Complaint, check, resolve
 from ..host import service
 from ..layout import Layout
-from . import attached, backup_locations, client_checks, pki_checks, value_checks
+from . import attached, backup_locations, client_checks, value_checks
 from .model import Version
 from .setting_checks import check_combinations, check_key_type
 from .yamltree import InventoryFault, Mistake, Path, Tree, mapping
@@ -56,7 +56,7 @@ def _errors(data: object) -> Iterator[InventoryFault]:
     yield from _release(data)
     pki = mapping(data, "pki")
     yield from _lifetime_faults(pki)
-    yield from pki_checks.errors(pki)
+    yield from _pki_errors(pki)
     yield from client_checks.errors(data)
     yield from attached.errors(data)
     yield from backup_locations.errors(mapping(data, "backup"))
@@ -289,3 +289,57 @@ def _normalised_address(address: str) -> str:
 def _whole_number(value: object, unit: str = "") -> int:
     value = value_checks.parse_number(value, unit)
     return value if isinstance(value, int) and not isinstance(value, bool) else 0
+
+
+def _pki_errors(pki: Mapping[str, object]) -> Iterator[InventoryFault]:
+    """List contradictions under `pki`. Values of the wrong type are left to the schema."""
+    ca_key = pki.get("ca_key")
+    external = pki.get("external")
+    if isinstance(ca_key, Mapping):
+        yield from _ca_key(ca_key)
+    if not isinstance(external, Mapping):
+        return
+    yield from _external(external, separate_peer_ca=pki.get("peer_ca", "separate") == "separate")
+    if isinstance(ca_key, Mapping) and ca_key.get("protect", "none") != "none":
+        text = "with `external` there is no CA key on this computer to protect; remove one of the two"
+        yield InventoryFault(("pki", "ca_key", "protect"), text, key=True)
+
+
+def _ca_key(ca_key: Mapping[str, object]) -> Iterator[InventoryFault]:
+    """Check `ca_key`. `passphrase` and `identity` are always allowed: they decrypt keys that were encrypted earlier."""
+    protect = ca_key.get("protect", "none")
+    place = ("pki", "ca_key")
+    if "recipients" in ca_key and protect != "age":
+        text = f"`recipients` has no effect with `protect: {protect}`; expected `protect: age`"
+        yield InventoryFault((*place, "recipients"), text, key=True)
+    if protect == "age":
+        if not ca_key.get("recipients"):
+            text = "`protect: age` needs keys to encrypt for; add `recipients`: age1… or SSH public keys"
+            yield InventoryFault((*place, "protect"), text)
+        if not ca_key.get("identity"):
+            text = "`protect: age` needs a key to decrypt with; add `identity`: a file with an age identity or SSH key"
+            yield InventoryFault((*place, "protect"), text)
+
+
+def _external(external: Mapping[str, object], *, separate_peer_ca: bool) -> Iterator[InventoryFault]:
+    place = ("pki", "external")
+    if separate_peer_ca and not external.get("peer_trust"):
+        text = "peers use a separate CA; add `peer_trust`, or set `peer_ca: same`"
+        yield InventoryFault(place, text, key=True)
+    for name in ("peer_trust", "peer_command"):
+        if not separate_peer_ca and external.get(name):
+            yield InventoryFault(
+                (*place, name),
+                f"`{name}` needs a separate CA for peers; expected `peer_ca: separate`",
+                key=True,
+            )
+    if external.get("folder") and external.get("command"):
+        yield InventoryFault(
+            (*place, "folder"), "both `folder` and `command` are set; keep only one", key=True
+        )
+    if external.get("peer_command") and not external.get("command"):
+        yield InventoryFault(
+            (*place, "peer_command"),
+            "`peer_command` signs only peer certificates; add `command` for the others",
+            key=True,
+        )

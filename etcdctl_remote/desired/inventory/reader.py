@@ -19,15 +19,18 @@ from ...local.installed import page
 from ...values.secret import redact_quotes
 from ..etcd import settings
 from ..etcd.owned import OWNED
-from . import checks, node_forms, paste_errors, schema, yamltree
+from . import checks, node_forms, schema, yamltree
 from .build_spec import cluster_spec
 from .encoding import decode_text, read_bounded
 from .model import ClusterSpec, Version
+from .ssh_target import SshTarget
 from .suggest import did_you_mean
 from .yamltree import Mistake, Tree
 
 MAX_INVENTORY_BYTES = 1 << 20  # even a thousand nodes with their own settings need less
 HINT = f"fix the inventory; {page('docs/inventory.md')} describes every key"
+_EXAMPLE_NAME = re.compile(r"(?i)(?:.*\.)?example\.?")
+"""`example` and names that end in `.example` (RFC 2606). Not those below example.com: training labs really use them."""
 
 
 def load(path: Path) -> ClusterSpec:
@@ -105,14 +108,14 @@ def parse(text: str, path: Path) -> ClusterSpec:
     if not isinstance(tree.data, dict):
         if not tree.mistakes:
             tree.mistakes.append(Mistake(1, 1, "not an inventory; expected `cluster`, `version` and `nodes`"))
-        raise _bad_inventory(path, paste_errors.replace_symptoms(tree.mistakes, text))
+        raise _bad_inventory(path, _with_paste_errors(tree.mistakes, text))
     if as_typed := tree.spellings.get(("version",)):  # YAML has read it as no text, such as the number 3.6
         tree.data["version"] = as_typed  # or the schema would advise quotes, which do not make 3.6 valid
     model, schema_mistakes = _validate(tree)
     mistakes_across_keys, warnings = checks.mistakes(tree)
     mistakes = tree.mistakes + schema_mistakes + mistakes_across_keys
     if mistakes or model is None:
-        raise _bad_inventory(path, paste_errors.replace_symptoms(mistakes, text))
+        raise _bad_inventory(path, _with_paste_errors(mistakes, text))
     return cluster_spec(model, path, tuple(_mistake_lines(path, warnings)))
 
 
@@ -121,6 +124,12 @@ def read_tree(text: str) -> Tree:
     tree = yamltree.parse(text)
     node_forms.normalise(tree)
     return tree
+
+
+def _with_paste_errors(mistakes: Iterable[Mistake], text: str) -> list[Mistake]:
+    from .paste_errors import replace_symptoms  # noqa: PLC0415 (only for a bad inventory)
+
+    return replace_symptoms(mistakes, text)
 
 
 def _bad_inventory(path: Path, mistakes: list[Mistake]) -> errors.UsageError:
@@ -270,3 +279,10 @@ def _key_description(model: type[Any], loc: tuple[str | int, ...]) -> str:
     fields = model.model_fields if len(loc) == 1 else {}
     field = fields.get(str(loc[-1]))
     return str(field.description) if field else "it here"  # the message then ends with "expected it here"
+
+
+def example_host(cluster: ClusterSpec) -> str:
+    """Return the first jump host (without user and port) or SSH host whose name is reserved for examples; else empty."""
+    hops = (SshTarget.parse(hop).host for node in cluster.nodes for hop in node.ssh.jump)
+    hosts = (*hops, *(node.host for node in cluster.nodes))
+    return next((host for host in hosts if _EXAMPLE_NAME.fullmatch(host)), "")

@@ -11,12 +11,12 @@ from __future__ import annotations
 import json
 import re
 import ssl
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Hashable, Mapping
 from concurrent.futures import Future
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from ...desired.inventory.model import ClusterSpec
 from ...etcd.api.gateway import (
@@ -32,7 +32,6 @@ from ...etcd.api.gateway import (
     close_on_failure,
     to_base64,
 )
-from ...etcd.api.pool import Pool
 from ...etcd.api.responses import DIAL_SECONDS
 from ...local.background import start_in_background
 from ...remote.host import Host, dial_or_relay
@@ -59,6 +58,8 @@ _NUMBERS = _IDS | _POSITIONS | {"dbSize", "dbSizeInUse"}
 PATH = "/debug/vars"
 """etcd 3.4 to 3.7 serve it on the client port, without a login."""
 _ID = re.compile(r"[0-9a-f]{1,16}")
+C = TypeVar("C", bound=MemberApi)
+T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -232,3 +233,36 @@ def replicated_ids(page: str) -> frozenset[int]:
         return frozenset(int(untrusted.matching(_ID, id), 16) for id in progress)
     except (ValueError, LookupError, TypeError, RecursionError):
         return frozenset()
+
+
+class Pool(Generic[C]):
+    """One idle connection for each member. Safe to use from several threads."""
+
+    def __init__(self) -> None:
+        self._idle: dict[Hashable, C] = {}
+
+    def use(self, member: Hashable, connect: Callable[[], C], request: Callable[[C], T]) -> T | None:
+        """Make a request over the idle connection, or else over a new one; None if both fail."""
+        if idle := self._idle.pop(member, None):
+            with suppress(*ERRORS):  # its etcd may have restarted since
+                return self._request_over(member, idle, request)
+        with suppress(*ERRORS):
+            return self._request_over(member, connect(), request)
+        return None
+
+    def keep(self, member: Hashable, connection: C) -> None:
+        """Keep a connection for the next request, or close it if the member has an idle one already."""
+        # Keep no gRPC connection, which delays its member's stop, and no relayed one, which takes up a session of sshd.
+        may_stay = isinstance(connection, Gateway) and not connection.is_relayed
+        is_kept = may_stay and self._idle.setdefault(member, connection) is connection
+        if not is_kept:
+            connection.close()
+
+    def _request_over(self, member: Hashable, connection: C, request: Callable[[C], T]) -> T:
+        try:
+            answer = request(connection)
+        except BaseException:
+            connection.close()
+            raise
+        self.keep(member, connection)
+        return answer

@@ -78,8 +78,7 @@ def inventory_flag(flag_value: str) -> str:
 
 def _refuse_example(path: Path) -> None:
     """Refuse the example inventory and copies of it. In a checkout, the example has the default path."""
-    from ...desired.inventory.examples import example_host
-    from ...desired.inventory.reader import load
+    from ...desired.inventory.reader import example_host, load
 
     try:
         host = example_host(load(path))

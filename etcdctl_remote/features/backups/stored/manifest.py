@@ -20,10 +20,10 @@ from typing import Annotated, Any
 
 from pydantic import Field, StrictBool, TypeAdapter, ValidationError, with_config
 
+from ....desired.inventory.backup_locations import PKI
 from ....desired.inventory.model import Version
 from ....desired.inventory.value_checks import NAME
 from ....errors import Failed
-from ....pki.copies import PKI
 from ....values.untrusted import RELEASE, SHA256, line, number
 from .agreement import Agreement, Confirmation
 from .manifest_fields import (
