@@ -153,7 +153,7 @@ def _kubeadm_flags(node, files):
     return [*(flag for flag in flags if flag not in for_etcd), "--token-auth-file=/etc/kubernetes/tokens.csv"]
 
 
-def _await_patroni_cycle(node, when):
+def await_patroni_cycle(node, when):
     """Wait until Patroni has begun and ended a cycle as the leader."""
     leading = patroni_log(node).count("the leader with the lock")
     until(
@@ -178,7 +178,7 @@ def patroni_log(node):
 
 def assert_working(node, name, since):
     """Patroni has renewed its lease and was never demoted, and the API server writes. Return the longest gap in SQL."""
-    _await_patroni_cycle(node, f"after {name}")
+    await_patroni_cycle(node, f"after {name}")
     log = patroni_log(node)
     assert "demot" not in log.lower(), log[: log.lower().index("demot") + 500][-9000:]
 

@@ -11,6 +11,7 @@ import time
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.features.lab.model import each
 from tests import exit_codes
 from tests.cluster import applications, drive
 from tests.cluster import declared_clients as clients
@@ -93,7 +94,7 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
             task("restore", "--from", "latest", *confirm), "is paused before the first member stops"
         )
         applications.enable_failsafe_mode(host)
-        task("recover", *confirm, before=lambda: [lose_data(node) for node in members[-2:]])
+        task("recover", *confirm, before=lambda: lose_between_cycles(host, members[-2:]))
 
         if newest:
             task("rotate-certs", "--passwords", "-y")
@@ -108,6 +109,12 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
             lambda: applications.target_health(host),
             pause=1.0,
         )
+
+
+def lose_between_cycles(host, nodes):
+    """Patroni 3.0 skips its failsafe mode if etcd fails between the read and the lease renewal of one cycle."""
+    applications.await_patroni_cycle(host, "before the loss")
+    each(nodes, lose_data)
 
 
 def lose_data(node):
