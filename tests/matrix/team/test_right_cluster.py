@@ -110,8 +110,11 @@ def test_a_strangers_etcd_on_one_host_is_no_second_history(lab3):
 def test_after_a_move_the_old_inventory_is_called_outdated(lab3, tmp_path):
     n3 = lab3.node("n3")
     saved_cluster.restore(lab3)
-    old = folders.copy(lab3, tmp_path / "old")
     new = n3.address.rpartition(".")[0] + ".220"
+    known = lab3.known_hosts.read_text("utf-8")
+    host_keys = (line for line in known.splitlines(keepends=True) if n3.address in line)
+    lab3.known_hosts.write_text(known + "".join(host_keys).replace(n3.address, new), "utf-8")
+    old = folders.copy(lab3, tmp_path / "old")
     execute(n3, 'ip addr add "$1/24" dev eth0', new)
     try:
         # An address that no run has left is a wish to move, in whichever folder.
