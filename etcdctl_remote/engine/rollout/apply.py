@@ -19,7 +19,6 @@ from .desired_state import DesiredState
 from .stability import observe_stable
 from .switch_certificates import refuse_lost_revocations, restarted_members, switched_members
 from .trials.new_certificates import refuse_rejected_leaves
-from .uninstall import installed_paths
 from .verify import paths_to_observe, refuse_stalled, verify_converged
 
 
@@ -44,6 +43,8 @@ def observe(
             for name, earlier_paths in paths_to_observe(before).items()
         }
     if leaving in paths:
+        from .uninstall import installed_paths  # noqa: PLC0415 (only for a removal)
+
         paths[leaving] = tuple(dict.fromkeys((*paths[leaving], *installed_paths(desired.cluster)[leaving])))
     dials = AllLinks(session.fleet.hosts) if links else ()  # the nodes whose peer links are tested
     return session.observer.examine(observe_stable(session, paths, dials))

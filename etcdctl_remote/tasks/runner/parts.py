@@ -23,14 +23,12 @@ from ...features.clients.endpoint_change import EndpointChange
 from ...features.clients.last_endpoint import LastEndpoint
 from ...features.clients.part import ClientsPart
 from ...features.compare.part import RevisionsPart
-from ...features.members.ending import MemberNotesPart
 from ...features.patroni.part import PatroniPart
 from ...features.recovery.ending import ClosingPart, ClusterIdPart, VerificationPart
 from ...features.recovery.newer_data_part import NewerDataPart
 from ...features.team import inventory_check
 from ...features.team.history_part import HistoryPart, refusal
 from ...features.team.outdated_folder import advise_catching_up
-from ...features.team.recipients_part import RecipientsPart
 from ...features.team.warnings_part import WarningsPart
 from ...plan.step import Plan
 from .takeover import with_rebuild_parts
@@ -91,7 +89,9 @@ def _run(
             yield SchedulePart(session)
         if managed:
             yield WarningsPart(session, policy, reverts)
-        if managed and policy.sets_recipients:
+        if managed and policy.sets_recipients and cluster.pki.shared:
+            from ...features.team.recipients_part import RecipientsPart
+
             yield RecipientsPart(session)
         if not managed and (is_rebuild or cluster.cluster_id is None):
             yield ClusterIdPart()
@@ -100,6 +100,8 @@ def _run(
             catching_up = advise_catching_up(session) if unfinished and not policy.clients else ""
             yield ClosingPart(session, unfinished, with_work_left, catching_up)
         if policy.changes_members:
+            from ...features.members.ending import MemberNotesPart
+
             yield MemberNotesPart()
         if not is_rebuild:  # a rebuild compares the members' hashes
             yield RevisionsPart(policy.repairs_data)
