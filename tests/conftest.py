@@ -38,7 +38,7 @@ settings.register_profile("short", settings.get_profile("unhurried"), max_exampl
 settings.load_profile("short")  # the matrix runs the same tests with all examples
 
 # For the whole run, and the programs that it starts: botocore asks no metadata server, and no real server for a role.
-NO_AMAZON = {"AWS_EC2_METADATA_DISABLED": "true", "AWS_ENDPOINT_URL_STS": "http://127.0.0.1:1"}
+NO_AMAZON = {"AWS_EC2_METADATA_DISABLED": "true", "AWS_ENDPOINT_URL_STS": "http://127.0.0.1:9"}
 os.environ.update(NO_AMAZON)
 
 COVERED = "etcd"

@@ -134,11 +134,13 @@ def test_zombies_on_all_members_are_named_and_their_removal_by_hand_is_survived(
         return "panic: failed to delete member" in execute(lab.nodes[0], "journalctl -u etcd -o cat")
 
     until(has_crashed, "a crash", pause=1.0)
-    assert "`recover --salvage" in " ".join(attached.status(lab)["advice"])
-    failed = attached.run(lab, f"recover --node n1 --confirm {lab.name}", exit_codes.FAILED)
-    command = advised_recovery(failed.err.rpartition("error")[2])
-    assert "--salvage" in command
-    attached.run_advised(lab, command)
+    assert "`recover" in " ".join(attached.status(lab)["advice"])
+    # A member crashes at each start, unless it had stored the entry as applied before its first crash.
+    recovery = drive.run(lab, "recover", "--node", "n1", "--confirm", lab.name)
+    if recovery.code:
+        command = advised_recovery(recovery.err.rpartition("error")[2])
+        assert (recovery.code, "--salvage" in command) == (exit_codes.FAILED, True), recovery
+        attached.run_advised(lab, command)
     assert_repaired(cluster)
 
 

@@ -22,7 +22,7 @@ from invoke.context import Context
 from etcdctl_remote.console.run.progress import progress
 from etcdctl_remote.console.terminal import output
 from etcdctl_remote.console.terminal.ask import TerminalAsker
-from etcdctl_remote.console.terminal.passthrough import passthrough
+from etcdctl_remote.features.status.views.passthrough import passthrough
 from etcdctl_remote.plan.events import StageStarted
 from etcdctl_remote.tasks.runner.flags import command
 

@@ -285,9 +285,9 @@ def test_wrapper_sets_endpoint_and_certificates_and_passes_arguments(wrapper: Pa
 def test_the_wrapper_ignores_the_hosts_proxy(wrapper: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Logins get these variables from /etc/environment, and etcdctl would connect to the proxy."""
     for name in ("https_proxy", "HTTPS_PROXY", "http_proxy", "ALL_PROXY"):
-        monkeypatch.setenv(name, "http://127.0.0.1:9")
+        monkeypatch.setenv(name, "http://127.0.0.1:3128")
     wrapper.with_name("etcdctl").write_text("#!/bin/sh\nenv\n", "utf-8")
-    assert [line for line in run_wrapper(wrapper) if "127.0.0.1:9" in line] == []
+    assert [line for line in run_wrapper(wrapper) if "127.0.0.1:3128" in line] == []
 
 
 @pytest.mark.parametrize("flag", ["cacert", "cert", "dial-timeout", "endpoints", "key"])
