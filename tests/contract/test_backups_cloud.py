@@ -243,7 +243,7 @@ def test_transfer_of_200_mib_uses_less_than_150_mib_of_memory(
 def test_ctrl_c_interrupts_a_request_to_a_silent_store(source: Path) -> None:
     """The store never answers, and the library would wait for an hour."""
     long_timeout = (
-        "from datetime import timedelta\nfrom etcdctl_remote.features.backups.stored import cloud\n"
+        "from datetime import timedelta\nfrom etcdctl_remote.features.backups.locations import cloud\n"
     )
     long_timeout += "cloud.QUICK_TIMEOUT = timedelta(hours=1)\n"
     with socket.create_server(("127.0.0.1", 0)) as silent:

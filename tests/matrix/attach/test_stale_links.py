@@ -18,7 +18,7 @@ from tests.cluster.installers import INSTALLERS, installed_cluster
 pytestmark = pytest.mark.cluster
 
 READ_NO_LINKS = """
-from etcdctl_remote.engine.installation.attached import observer
+from etcdctl_remote.features.attach.installation import observer
 from etcdctl_remote.program import main
 observer.active_peers = lambda metrics: frozenset()
 main()
