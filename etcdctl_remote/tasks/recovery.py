@@ -291,7 +291,7 @@ def recover(
     partial: bool = False,
     outdated: bool = False,
 ) -> None:
-    """Rebuild a cluster that lost its quorum, or whose member list is wrong.
+    """Rebuild a cluster without a quorum, or with a wrong list.
 
     Builds a new cluster from the data of one surviving member. Writes that
     this member never received are lost; the plan shows what may be lost. Make
