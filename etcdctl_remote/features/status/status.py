@@ -12,6 +12,7 @@ from ...desired.inventory.model import ClusterSpec, TlsSpec
 from ...engine.rollout import pending_change
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.rollout.traces import has_traces, trace_paths
+from ...engine.session import histories
 from ...engine.session.session import Session
 from ...local.background import start_in_background
 from ...observed.certificates.on_node import NodeCertificates
@@ -106,12 +107,15 @@ def status(session: Session) -> Status:
     _mention_slow_work(session, state, facts.logs)
     told_to_stop = find_told_to_stop(session, state, facts.logs)
     no_writes = [fault.node for fault in facts.write_faults]
+    on_members = _about_members(session, facts, result.findings)
+    which_history = (finding for finding in on_members if finding.advice.code == histories.CODE)
     findings = select(  # drops advice that is dangerous, or only about a consequence
         [
+            *which_history,  # the advice on data takes the members that answer for the cluster
             *_about_data(session.cluster, facts),
             *_about_writes(facts.write_faults, told_to_stop),
             *seen_findings(Layer.UNFINISHED, _urgent_changes(state, facts.unfinished)),
-            *_about_members(session, facts, result.findings),
+            *on_members,
             *_about_recorded_work(facts.recorded, last_endpoints),
         ]
     )
