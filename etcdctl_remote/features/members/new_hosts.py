@@ -22,6 +22,7 @@ from ...observed.member.matching import advise_peer_url, member_at_url, member_o
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Due
 from ...pki.profiles import Kind
+from ...plan.key_uploads import refuse_recorded
 from ...plan.step import Plan
 from ...plan.steps.membership import JoinAsLearner
 from ..team.inventory_check import version_was_changed_elsewhere
@@ -155,6 +156,7 @@ def run_preflight(
             leaving={*turnover.leaving, *down} - set(turnover.joining),
         )
     apply.check_signable(session, desired)
+    refuse_recorded(session.fleet, plan)  # before the trial, which is a step
     refuse_unstartable(session, desired, state, turnover.joining)
 
 

@@ -166,18 +166,20 @@ def _gather_facts(session: Session) -> _StatusFacts:
         revision_fell=bool(fall),
         restoring=_is_restoring(unfinished),
     )
+    network = connection_faults(session, state, certificates, prior)
+    auth = asking_auth.result() if state.has_quorum else AuthFindings()
     return _StatusFacts(
         generation,
-        network=connection_faults(session, state, certificates, prior),
+        network=network,
         doubt=judging_data.result(),
         cert_days=cert_days,
         unfinished=unfinished,
-        recorded=_list_recorded(session, state, unfinished),
+        recorded=_list_recorded(session, state, (*unfinished, *auth.faults)),
         logs=reading_logs.result(),
         write_faults=trying_writes.result(),
         fall=fall,
         gap=comparing.result(),
-        auth=asking_auth.result() if state.has_quorum else AuthFindings(),
+        auth=auth,
         evidence=reading_evidence.result(),
     )
 

@@ -60,6 +60,8 @@ def work_left(session: Session, state: ClusterState, shown: Collection[str]) -> 
 
 
 def _is_shown(work: Work, state: ClusterState, shown: Collection[str]) -> bool:
+    if work.ending.task == "add-node" and "learner" in shown:  # that advice names the same command
+        return True
     if changes := member_changes(work.ending):
         noted = {note.command for note in pending_change.read(state) if note.is_open(state)}
         return any(change.command in noted for change in changes)
