@@ -24,7 +24,7 @@ from etcdctl_remote.features.backups.locations.versioned_buckets import hidden_b
 from tests.unit.pki import openssl
 
 S3 = parse("s3://backups/etcd")
-PAGE = Path(__file__).parents[3] / "docs" / "backups.md"
+PAGE = Path(__file__).parents[5] / "docs" / "backups.md"
 
 pytestmark = pytest.mark.usefixtures("no_cloud_credentials")
 
