@@ -105,8 +105,7 @@ class Server:
         return shlex.join(words)
 
     def __str__(self) -> str:
-        host = f"[{self.host}]" if ":" in self.host else self.host
-        return f"{self.user}@{host}:{self.port}"
+        return str(SshTarget(self.host, self.user, self.port))
 
 
 @dataclass(frozen=True)
@@ -330,7 +329,7 @@ def jump_of(config: SshConfig, name: str) -> tuple[str, ...]:
 def jump_host(text: str) -> SshTarget:
     """Read one hop. OpenSSH also allows it as a URL."""
     try:
-        return SshTarget.parse(text.removeprefix("ssh://").rstrip("/"))
+        return SshTarget.split(text.removeprefix("ssh://").rstrip("/"))
     except ValueError as error:
         raise UsageError(f"not a valid jump host: {error}", "fix ProxyJump in ~/.ssh/config") from error
 

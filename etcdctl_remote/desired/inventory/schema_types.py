@@ -108,7 +108,7 @@ Alternative = Annotated[str, AfterValidator(value_checks.check_alt_name)]  # a s
 Interface = Annotated[
     str, AfterValidator(value_checks.check_interface), _pattern(value_checks.INTERFACE.pattern)
 ]
-Hop = Annotated[str, AfterValidator(lambda text: str(SshTarget.parse(text)))]  # a jump host
+Hop = Annotated[str, AfterValidator(lambda text: SshTarget.parse(text).hop)]  # a jump host
 User = Annotated[str, AfterValidator(value_checks.check_user), _pattern(value_checks.USER.pattern)]
 Login = Annotated[str, AfterValidator(value_checks.check_login)]
 RemotePath = Annotated[str, AfterValidator(value_checks.check_remote_path), _pattern("/.+")]

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from . import value_checks
 from .model import NodeSpec
 
-_HOST_AND_PORT = re.compile(r"(?P<host>[^:\[\] ]+|\[[^\[\]]+\])(:(?P<port>[0-9]{1,5}))?")
+_HOST_AND_PORT = re.compile(r"(?!\[?-)(?P<host>[^:\[\] ]+|\[[^\[\]]+\])(:(?P<port>[0-9]{1,5}))?")
 
 
 @dataclass(frozen=True)
@@ -20,12 +20,12 @@ class SshTarget:
     port: int | None = None
 
     @classmethod
-    def parse(cls, text: str) -> SshTarget:
-        """Read `[USER@]HOST[:PORT]`; ValueError says what is wrong with it."""
+    def split(cls, text: str) -> SshTarget:
+        """Read `[USER@]HOST[:PORT]` with any names, as OpenSSH does; ValueError says what is wrong with it."""
         login, at, endpoint = text.rpartition("@")
-        user = value_checks.check_login(login) if at else None
+        user = login if at else None
         if value_checks.is_ip_address(endpoint):  # without brackets, the colons of IPv6 do not start a port
-            return cls(value_checks.check_ssh_host(endpoint), user)
+            return cls(endpoint, user)
         match = _HOST_AND_PORT.fullmatch(endpoint)
         if match is None:
             raise ValueError(
@@ -34,7 +34,14 @@ class SshTarget:
         port = int(match["port"]) if match["port"] else None
         if port is not None and not 0 < port < 65536:
             raise ValueError(f"{text!r} has no valid port; expected 1 to 65535")
-        return cls(value_checks.check_ssh_host(match["host"].strip("[]")), user, port)
+        return cls(match["host"].strip("[]"), user, port)
+
+    @classmethod
+    def parse(cls, text: str) -> SshTarget:
+        """As `split`, but only with names that an inventory may hold."""
+        target = cls.split(text)
+        user = None if target.user is None else value_checks.check_login(target.user)
+        return cls(value_checks.check_ssh_host(target.host), user, target.port)
 
     @classmethod
     def of(cls, node: NodeSpec) -> SshTarget:
@@ -47,6 +54,11 @@ class SshTarget:
             return self.host
         host = f"[{self.host}]" if ":" in self.host else self.host
         return f"{host}:{self.port}"
+
+    @property
+    def hop(self) -> str:
+        """The form for `ssh -J`, which needs the brackets of IPv6 also without a port."""
+        return str(replace(self, host=f"[{self.host}]") if ":" in self.host and not self.port else self)
 
     @property
     def ssh_section(self) -> dict[str, str | int]:

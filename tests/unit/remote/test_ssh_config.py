@@ -5,8 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from pydantic import TypeAdapter
 
 from etcdctl_remote.desired.inventory.model import SshSpec
+from etcdctl_remote.desired.inventory.schema_types import Hop
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.remote import ssh_config
 from etcdctl_remote.remote.ssh_config import endpoint, jump_host, jump_of, parse_answer, route
@@ -38,6 +40,9 @@ hostkeyalias none
         ("[fd00::1]", (None, "fd00::1", None)),
         ("fd00::1", (None, "fd00::1", None)),
         ("ann@corp@bastion", ("ann@corp", "bastion", None)),
+        ("ann+otp@bastion", ("ann+otp", "bastion", None)),
+        ("ann:etcd@bastion:2222", ("ann:etcd", "bastion", 2222)),
+        ("gate+inner", (None, "gate+inner", None)),
     ],
 )
 def test_jump_host_is_parsed_in_every_openssh_form(
@@ -45,6 +50,11 @@ def test_jump_host_is_parsed_in_every_openssh_form(
 ) -> None:
     target = jump_host(text)
     assert (target.user, target.host, target.port) == expected
+
+
+@pytest.mark.parametrize("text", ["ann@[fd00::1]", "ann@[fd00::1]:2222", "[fd00::1]", "bastion:2222"])
+def test_a_hop_of_the_inventory_keeps_the_form_that_ssh_accepts(text: str) -> None:
+    assert TypeAdapter(Hop).validate_python(text) == text
 
 
 @pytest.mark.parametrize(
