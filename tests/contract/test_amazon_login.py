@@ -20,6 +20,7 @@ URL = "s3://backups/login"
 ENDPOINT = "aws_endpoint_url_s3"
 KEYS = "aws_access_key_id = A\naws_secret_access_key = B%\n"
 ROLE = f"[default]\nrole_arn = arn:aws:iam::123456789012:role/backups\nsource_profile = own\n%s[profile own]\n{KEYS}"
+CHAINED = "[profile chained]\nrole_arn = arn:aws:iam::123456789012:role/other\nsource_profile = default\n"
 
 
 @pytest.fixture(scope="module")
@@ -97,6 +98,7 @@ def test_a_server_that_is_named_only_for_s3_is_used(configure, rest, options):
         ("[default]\ncredential_process = sh -c 'echo locked >&2; exit 1'", {}, "locked"),
         ("[default]\ncredential_process = echo 1", {}, "the login has failed"),
         (role("mfa_serial = phone\n"), {}, "mfa_serial"),
+        (role("mfa_serial = phone\n") + CHAINED, {"AWS_PROFILE": "chained"}, "mfa_serial"),
     ],
 )
 def test_an_unusable_login_is_refused_with_its_reason(configure, config, variables, expected):
@@ -110,6 +112,21 @@ def test_the_machines_own_role_is_not_searched_for(configure):
     configure(f"[default]\n{KEYS}")
     sources = AmazonLogin(parse(URL))._session.get_component("credential_provider").providers
     assert {"env", "iam-role"} & {source.METHOD for source in sources} == {"env"}
+
+
+def test_no_profile_makes_botocore_ask_the_machine_for_its_region(configure):
+    configure(f"[default]\n{KEYS}defaults_mode = auto", AWS_DEFAULTS_MODE="auto")
+    assert AmazonLogin(parse(URL))._session.get_config_variable("defaults_mode") == "legacy"
+
+
+@pytest.mark.slow
+def test_a_role_takes_its_keys_from_the_credential_source(configure, server):
+    configure(
+        "[default]\nrole_arn = arn:aws:iam::123456789012:role/backups\ncredential_source = EcsContainer",
+        AWS_CONTAINER_CREDENTIALS_FULL_URI=f"{server}/latest/meta-data/iam/security-credentials/default-role",
+        AWS_ENDPOINT_URL_STS=server,
+    )
+    assert found()[0].startswith("ASIA")
 
 
 @pytest.mark.slow

@@ -34,6 +34,7 @@ if TYPE_CHECKING:
 _VARIABLES = {
     "profile": (None, ["AWS_PROFILE", "AWS_DEFAULT_PROFILE"], None, None),
     "region": ("region", ["AWS_REGION", "AWS_DEFAULT_REGION"], "us-east-1", None),
+    "defaults_mode": (None, None, "legacy", None),  # a profile's `auto` would ask the metadata server
 }
 """The variables in the order in which the `aws` command reads them. botocore's own order differs."""
 _REQUESTS = Config(
@@ -70,7 +71,7 @@ class AmazonLogin:
             self._credentials = self._session.get_credentials()
         if self._credentials is None:
             raise refusal(place)
-        if self._credentials.method == "assume-role" and "mfa_serial" in profile:
+        if self._credentials.method == "assume-role" and self._asks_for_code(profile):
             raise refusal(place, "the profile asks for a code (mfa_serial), which is not supported")
 
     @property
@@ -114,6 +115,13 @@ class AmazonLogin:
         )  # obstore trusts the system's CAs too
         return self._session.create_client(
             "s3", self._region, endpoint_url=self._endpoint or None, verify=trusted
+        )
+
+    def _asks_for_code(self, profile: dict[str, Any]) -> bool:
+        """Whether a role on the way to the keys needs an MFA code. botocore has refused any loop but `a → a`."""
+        source = self._session.full_config["profiles"].get(profile.get("source_profile"), {})
+        return "mfa_serial" in profile or (
+            "role_arn" in source and "aws_access_key_id" not in source and self._asks_for_code(source)
         )
 
     def _find_endpoint(self, profile: dict[str, Any]) -> str:
