@@ -170,11 +170,9 @@ def with_remains(state: ClusterState) -> tuple[str, ...]:
     return tuple(name for name in state.installed if state.hosts[name].data in (Data.MEMBER, Data.NO_LOG))
 
 
-def needs_salvage(state: ClusterState, node: str = "") -> bool:
-    """Whether some data is left, but all of it is damaged: on `node`, or else on all hosts."""
-    remains = {name for name in with_remains(state) if node in ("", name)}
-    sound = {name for name in with_data(state) if node in ("", name)}
-    return bool(remains) and not sound
+def needs_salvage(state: ClusterState) -> bool:
+    """Whether some data is left, but all of it is damaged."""
+    return bool(with_remains(state)) and not with_data(state)
 
 
 def advise_replacement(cluster: ClusterSpec, state: ClusterState, name: str) -> str:

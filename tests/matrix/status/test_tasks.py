@@ -264,4 +264,7 @@ def test_an_installed_package_is_complete(lab3: Lab, tmp_path_factory: pytest.Te
     planned = run("plan", "-i", str(lab3.inventory))
     assert planned.returncode == exit_codes.CHANGES, planned
     assert "+ExecStart=/usr/local/bin/etcd" in planned.stdout
+    for task in (("deploy", "-y"), ("backup",), ("status",)):  # the last two need their features' own scripts
+        done = run(*task, "-i", str(lab3.inventory))
+        assert done.returncode == 0, done
     assert run("deploy", "--frobnicate").returncode == exit_codes.USAGE
