@@ -14,8 +14,7 @@ from pathlib import Path
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Problem
 from etcdctl_remote.features.lab import nodes as labs
-from etcdctl_remote.features.lab import releases
-from tests.lab import owners
+from tests.lab import archives, owners
 
 from . import kubernetes, table
 from .floor import Floor
@@ -26,7 +25,7 @@ from .sizes import KEYS, measure_sizes
 from .timing import ROUNDS, Stopwatch
 
 NAME = "bench"
-VERSION = releases.FOR_TESTS[0]
+VERSION = archives.FOR_TESTS[0]
 PARTS = ("daily", "near", "far", "sizes", "kubernetes", "last-release")
 
 
@@ -70,7 +69,7 @@ def measure(options: Options) -> dict[str, table.Samples]:
         if not options.quiet:
             print(f"· {line}", file=sys.stderr, flush=True)
 
-    archive = releases.ensure(VERSION, say=say)
+    archive = archives.ensure(VERSION, say=say)
     near = Samples()
     far = Samples()
     sizes = Samples()

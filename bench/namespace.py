@@ -13,10 +13,9 @@ from functools import partial
 from pathlib import Path
 
 from etcdctl_remote.features.lab import nodes as labs
-from etcdctl_remote.features.lab import releases
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.recovery.kubernetes.second_look import WAIT
-from tests.lab import owners
+from tests.lab import archives, owners
 from tests.simulation.kube_values import Stored, claim_and_volume, definition, service
 
 from .program import CHECKOUT
@@ -25,7 +24,7 @@ from .snapshots import VALUE, snapshot_of
 from .timing import Sample, Stopwatch, medians
 
 NAME = "bench-namespace"
-VERSION = releases.FOR_TESTS[0]
+VERSION = archives.FOR_TESTS[0]
 TENANT = Stored("Tenant", "a")
 OWNERS = {"shop": (), "tenant": (TENANT,)}
 """The namespaces to restore, and the owners of their custom resources. One outside makes the task list all keys."""
@@ -61,7 +60,7 @@ def pairs() -> Iterator[tuple[bytes, bytes]]:
 
 
 def snapshot(folder: Path) -> Path:
-    with tarfile.open(releases.ensure(VERSION)) as tar:
+    with tarfile.open(archives.ensure(VERSION)) as tar:
         tar.extractall(folder, filter="data")
     return snapshot_of("kubernetes", pairs(), next(folder.glob("etcd-v*")))
 

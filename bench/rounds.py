@@ -26,7 +26,7 @@ from etcdctl_remote.plan.quorum_view import JUST_BOOTED
 from tests.cluster import drive
 from tests.cluster.database_load import GatewayClient, fill, fill_with_text, tls_context
 from tests.cluster.slow_line import slow_line
-from tests.lab import faults, writer
+from tests.lab import archives, faults, writer
 from tests.lab.downloads import lend, mirror_of
 
 from .floor import Floor, pack
@@ -34,7 +34,7 @@ from .padded import pad_archive
 from .program import CHECKOUT, Program
 from .timing import Sample, Stopwatch
 
-NEWER, OLDER = releases.FOR_TESTS[:2]
+NEWER, OLDER = archives.FOR_TESTS[:2]
 READY = 'date -d "$(systemctl show -P ActiveEnterTimestamp --timestamp=us+utc etcd)" +%s.%N'
 """When a node's etcd was ready the last time, in seconds since 1970."""
 AWAY = """at() { systemctl show -P "Active$1TimestampMonotonic" etcd; }; echo $(($(at Enter) - $(at Exit)))"""
@@ -183,7 +183,7 @@ class Bench:
         lab = self.watch.lab
         path = self.watch.lab.state / "older.yaml"
         path.write_text(access.inventory(lab, OLDER), "utf-8")
-        releases.ensure(OLDER, say=self.say)
+        archives.ensure(OLDER, say=self.say)
         older = replace(self.program, inventory=path)
         self.reset_nodes()
         older.forget()

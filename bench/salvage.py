@@ -11,9 +11,9 @@ import time
 from pathlib import Path
 from random import Random
 
-from etcdctl_remote.features.lab import releases
 from tests.contract import pasts
 from tests.contract.plain_member import running_etcd, wait_for_leader
+from tests.lab import archives
 
 from .program import CHECKOUT
 from .sizes import KEYS
@@ -37,7 +37,7 @@ def measure(folder: Path) -> tuple[float, float, float]:
 
     The newest root page is zeroed, and the last thousand writes are only in the log.
     """
-    with tarfile.open(releases.ensure(releases.FOR_TESTS[0])) as tar:
+    with tarfile.open(archives.ensure(archives.FOR_TESTS[0])) as tar:
         tar.extractall(folder, filter="data")
     programs = next(folder.glob("etcd-v*"))
     past = pasts.Past(programs, folder, Random(1))  # noqa: S311

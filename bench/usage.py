@@ -13,9 +13,9 @@ import tempfile
 from contextlib import closing
 from pathlib import Path
 
-from etcdctl_remote.features.lab import releases
 from tests.cluster.database_load import to_base64
 from tests.contract.plain_member import running_etcd, wait_for_leader
+from tests.lab import archives
 
 from .program import CHECKOUT
 from .timing import LAUNCH
@@ -28,7 +28,7 @@ FLAGS = (f"--max-txn-ops={BATCH}", f"--quota-backend-bytes={4 << 30}", "--unsafe
 
 def save_snapshot(folder: Path) -> Path:
     """Fill an etcd on loopback. Each key has a prefix of its own, which is the worst case for the tree."""
-    with tarfile.open(releases.ensure(releases.FOR_TESTS[0])) as tar:
+    with tarfile.open(archives.ensure(archives.FOR_TESTS[0])) as tar:
         tar.extractall(folder, filter="data")
     programs = next(folder.glob("etcd-v*"))
     path = folder / "snapshot.db"

@@ -16,15 +16,15 @@ from etcdctl_remote.desired.etcd import versions
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Problem
 from etcdctl_remote.features.lab.machine import sh
-from etcdctl_remote.features.lab.releases import find_go
+from tests.lab.archives import find_go
 
 MODULE = "go.etcd.io/etcd/server/v3"
 FLAG = re.compile(r'\bfs\.\w*Var\((?:(?!\bfs\.|\n}).)*?,\s*"([a-z][a-z0-9.-]*)",', re.DOTALL)
 GATE = re.compile(r'featuregate\.Feature = "(\w+)"')
-NEXT = """Read the differences, then update in etcdctl_remote/:
-  desired/etcd/flags.json     date, newest, flags, gates
-  desired/etcd/advisory_table.py  what the new releases fix; and SAFE in versions.py, for a vulnerability
-  lab/releases.py             the releases that tests use"""
+NEXT = """Read the differences, then update:
+  etcdctl_remote/desired/etcd/flags.json         date, newest, flags, gates
+  etcdctl_remote/desired/etcd/advisory_table.py  what the new releases fix; and SAFE in versions.py, for a vulnerability
+  tests/lab/archives.py                          the releases that tests use"""
 
 
 def go(*words: str) -> Any:

@@ -20,12 +20,12 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.features.lab import access, releases
+from etcdctl_remote.features.lab import access
 from etcdctl_remote.features.lab import nodes as labs
 from tests import released, shells
 from tests.cluster import matrix, matrix_page, preinstalled, secrets
 from tests.cluster.version_pairs import PAIRS
-from tests.lab import faults, owners
+from tests.lab import archives, faults, owners
 from tests.lab.fixture_types import NEWEST, LabFactory, LabOptions, Release
 from tests.reporting import SUMMARY_LINE
 
@@ -60,7 +60,7 @@ def pytest_itemcollected(item: pytest.Function) -> None:
         return
     versions = set(re.findall(r"3\.\d+\.\d+", item.name)) - {NEWEST}
     if versions:
-        item.add_marker("long" if versions & set(releases.FOR_TESTS) else "slow")
+        item.add_marker("long" if versions & set(archives.FOR_TESTS) else "slow")
 
 
 def pytest_collection_finish() -> None:
@@ -101,7 +101,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 def archive_or_reason(version: str) -> Path | str:
     """Return a release's archive, or why no source has it. This is cached, because a source may take seconds to fail."""
     try:
-        return releases.ensure(version)
+        return archives.ensure(version)
     except Failed as error:
         return "; ".join(f"{source}: {reason}" for source, reason in error.hosts.items())
 
@@ -134,7 +134,7 @@ def programs(tmp_path_factory: pytest.TempPathFactory) -> Release:
     def unpack(version: str) -> Path:
         place = tmp_path_factory.mktemp("release")
         with tarfile.open(archive_or_skip(version)) as tar:
-            entries = (entry for entry in tar if Path(entry.name).name in releases.PROGRAMS)
+            entries = (entry for entry in tar if Path(entry.name).name in archives.PROGRAMS)
             tar.extraction_filter = getattr(tarfile, "data_filter", None)  # from Python 3.11.4
             tar.extractall(place, entries)  # noqa: S202
         return next(place.glob("etcd-v*"))

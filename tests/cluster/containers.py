@@ -9,10 +9,9 @@ from dataclasses import dataclass
 import yaml
 
 from etcdctl_remote.features.lab import nodes as labs
-from etcdctl_remote.features.lab import releases
 from etcdctl_remote.features.lab.hosts import execute, write
 from etcdctl_remote.features.lab.model import each
-from tests.lab import owners
+from tests.lab import archives, owners
 from tests.waiting import until
 
 from . import adopting, applications, attached, debian_packages, kubelet, preinstalled
@@ -119,7 +118,7 @@ def lab(state, engine="", size=1):
     shape = labs.Shape(size, kubelet.OS, owner=owner, own_cgroups=True)
     new_lab = labs.up(f"test-{owner.partition(':')[0]}-{engine or 'plain'}", shape, state)
     try:
-        preinstalled.preinstall(new_lab, VERSION, releases.ensure(VERSION))
+        preinstalled.preinstall(new_lab, VERSION, archives.ensure(VERSION))
         if engine:
             install(new_lab, engine)
         yield new_lab

@@ -11,6 +11,7 @@ import pytest
 from etcdctl_remote.features.lab import releases
 from etcdctl_remote.features.lab.machine import debian_mirror
 from etcdctl_remote.local.disk import one_at_a_time
+from tests.lab import archives
 
 
 def cached_folder(name, fetch):
@@ -30,7 +31,7 @@ def apt_get(suite, work, *words):
     """Run apt-get for a Debian suite, with all its state in `work/apt`. Return the folder that has the packages."""
     if (mirror := debian_mirror()) is None:
         pytest.skip("this machine has no Debian package source")
-    apt = releases._private_apt(mirror, suite, work / "apt")
+    apt = archives._private_apt(mirror, suite, work / "apt")
     packages = work / "apt/cache/archives"
     for arguments in (("update",), words):
         subprocess.run([*apt, *arguments], cwd=packages, check=True, capture_output=True)

@@ -13,9 +13,9 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from etcdctl_remote.features.lab import releases
 from etcdctl_remote.features.lab.hosts import execute, write
 from etcdctl_remote.features.lab.model import each
+from tests.lab import archives
 from tests.waiting import until
 
 from . import debian_packages, preinstalled
@@ -114,7 +114,7 @@ def installed_cluster(lab, installer, folder):
         if installer.style == "package":
             each(lab.nodes, lambda node: _install_package(node, installer, debian_packages.download(lab.os)))
         else:
-            preinstalled.preinstall(lab, installer.version, releases.ensure(installer.version))
+            preinstalled.preinstall(lab, installer.version, archives.ensure(installer.version))
         each(lab.nodes, lambda node: _install(lab, node, installer, files[node.name]))
         for node in lab.nodes:
             until(lambda node=node: _serves(node, installer), f"etcd on {node.name}")
@@ -127,7 +127,7 @@ def fail_to_install(lab, version, folder):
     """Give all members the same name, so that none ever starts."""
     installer = replace(INSTALLERS["percona"], version=version, name="etcd")
     files = _certificates(lab, installer, folder)
-    preinstalled.preinstall(lab, version, releases.ensure(version))
+    preinstalled.preinstall(lab, version, archives.ensure(version))
     each(lab.nodes, lambda node: _install(lab, node, installer, files[node.name]))
 
 

@@ -8,10 +8,9 @@ from contextlib import contextmanager
 import yaml
 
 from etcdctl_remote.features.lab import nodes as labs
-from etcdctl_remote.features.lab import releases
 from etcdctl_remote.features.lab.hosts import execute, write
 from etcdctl_remote.features.lab.model import each
-from tests.lab import owners
+from tests.lab import archives, owners
 from tests.waiting import until
 
 from . import applications, debian_packages, preinstalled
@@ -191,7 +190,7 @@ def start_stacked(lab, version):
         state = "new" if node is first else "existing"
         execute(node, _STACKED, KUBERNETES, version, members, node.name, node.address, SOCKET, state)
 
-    preinstalled.preinstall(lab, version, releases.ensure(version))
+    preinstalled.preinstall(lab, version, archives.ensure(version))
     each(lab.nodes, load_image)
     start_member(first)
     ca = execute(

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import TypeVar
 
 from etcdctl_remote.features.lab.image import SUITES
-from etcdctl_remote.features.lab.releases import BUILT_WITH_GO
+from tests.lab.archives import BUILT_WITH_GO
 
 Point = TypeVar("Point")
 

@@ -10,13 +10,13 @@ from etcdctl_remote.etcd.api.gateway import STATUS, Denied, Token, to_base64
 from etcdctl_remote.etcd.api.grpc import Grpc
 from etcdctl_remote.features.auth import admin
 from etcdctl_remote.features.auth.changes import DISABLE, ENABLE, Account, plan_deletions, plan_grants
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.certificates.tls import HTTP2
 from etcdctl_remote.observed.clients import accounts
 from etcdctl_remote.observed.clients.accounts import MARK, READ, READWRITE, Permission
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.values.secret import Login, Secret
 from tests.contract.tls_member import LoopbackHost, running_member
+from tests.lab.archives import FOR_TESTS
 from tests.waiting import PATIENCE
 
 pytestmark = [pytest.mark.contract, pytest.mark.slow]

@@ -9,12 +9,12 @@ import pytest
 from etcdctl_remote.errors import CommandFailed, Refused
 from etcdctl_remote.etcd.api.gateway import to_base64
 from etcdctl_remote.features.auth import admin
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.member import etcdctl
 from etcdctl_remote.plan.requests.by_api import ALARM, ByApi
 from etcdctl_remote.plan.requests.interface import STILL_LEADER
 from etcdctl_remote.plan.steps import snapshot
 from tests.contract.tls_member import running_member
+from tests.lab.archives import FOR_TESTS
 
 pytestmark = pytest.mark.contract
 

@@ -23,7 +23,6 @@ from etcdctl_remote.engine.rollout.canary import PREFIX, Canary, with_canary
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.etcd.api.gateway import Gateway
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.plan.canary import CanaryReport
 from etcdctl_remote.plan.events import Event, Watched
 from etcdctl_remote.plan.step import Plan, Stage
@@ -35,6 +34,7 @@ from tests.contract.tls_member import (
     TlsMember,
     running_member,
 )
+from tests.lab.archives import FOR_TESTS
 from tests.lab.fixture_types import Release
 from tests.ports import free_port
 from tests.waiting import PATIENCE, until

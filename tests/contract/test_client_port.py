@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.connectivity.client_port import Api, ApiState, PortClient
 from etcdctl_remote.observed.connectivity.setup import Url
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.values.secret import Secret
 from tests.contract.tls_member import LoopbackHost, running_member
+from tests.lab.archives import FOR_TESTS
 from tests.matrix.mistakes.certificates import Certificate, key_pem
 
 pytestmark = [pytest.mark.contract, pytest.mark.slow]

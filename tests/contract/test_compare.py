@@ -25,12 +25,12 @@ from etcdctl_remote.features.compare import stall
 from etcdctl_remote.features.compare.compare import compare, compare_for_backup
 from etcdctl_remote.features.compare.differences import Difference
 from etcdctl_remote.features.compare.refusals import refuse_different
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.features.recovery.other_sides import find_sides
 from etcdctl_remote.observed.member import etcdctl
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.plan.steps import snapshot
 from tests.contract.plain_member import running_etcd, wait_for_leader
+from tests.lab.archives import FOR_TESTS
 from tests.lab.fixture_types import NEWEST
 from tests.simulation.fake_hosts import LocalHost, fake_session
 

@@ -16,11 +16,11 @@ from etcdctl_remote import scripts
 from etcdctl_remote.errors import CommandFailed, TimedOut
 from etcdctl_remote.etcd.api.gateway import STATUS, Denied, Gateway, Token
 from etcdctl_remote.etcd.api.grpc import Grpc
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.certificates.tls import HTTP1, HTTP2
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.values.secret import Login, Secret
 from tests.debug_log import ends, watch_debug_log
+from tests.lab.archives import FOR_TESTS
 from tests.ports import free_port
 from tests.waiting import PATIENCE
 

@@ -14,11 +14,11 @@ import pytest
 
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.features.backups.trial_member import DrillResult, NoRoom, Unrestorable, drill_locally
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.plan.steps.snapshot import members
 from tests import laptop_drill
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.contract.tls_member import running_member
+from tests.lab.archives import FOR_TESTS
 from tests.lab.fixture_types import NEWEST, Release
 from tests.macos import posix_tools, refused_calls
 from tests.waiting import PATIENCE, until

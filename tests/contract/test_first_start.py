@@ -16,11 +16,11 @@ import pytest
 
 from etcdctl_remote import scripts
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.data.directory import read_contents
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.plan.steps.data import SetAside
 from tests.contract.plain_member import SECONDS, SEGMENT, running_etcd, wait_for_leader
+from tests.lab.archives import FOR_TESTS
 from tests.lab.fixture_types import Release
 from tests.shells import sh
 from tests.simulation.fake_hosts import LocalHost

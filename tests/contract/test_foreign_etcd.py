@@ -13,10 +13,10 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import PortsSpec
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.host.answer import parse
 from etcdctl_remote.observed.host.foreign import Foreign
 from etcdctl_remote.observed.observe import Question, command
+from tests.lab.archives import FOR_TESTS
 from tests.lab.fixture_types import Release
 from tests.simulation.fake_hosts import LocalHost, cluster_spec
 

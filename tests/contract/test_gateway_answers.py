@@ -16,13 +16,13 @@ import pytest
 
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.etcd.api.grpc import Grpc
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.local.background import result_within, start_in_background
 from etcdctl_remote.observed.member import etcdctl
 from etcdctl_remote.observed.member.answers import SECONDS, Answers, MemberConnections
 from etcdctl_remote.remote.tunnels import SshTunnel
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.contract.tls_member import LoopbackHost, TlsMember, running_member
+from tests.lab.archives import FOR_TESTS
 from tests.lab.fixture_types import Release
 from tests.ports import free_port
 from tests.waiting import PATIENCE, until

@@ -14,7 +14,6 @@ import pytest
 from etcdctl_remote.errors import Damaged
 from etcdctl_remote.etcd.files.revisions import Revisions
 from etcdctl_remote.features.auth import admin
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.features.recovery.key_source import keys_in_backup
 from etcdctl_remote.features.status.usage import usage
 from etcdctl_remote.observed.data import keys
@@ -22,6 +21,7 @@ from etcdctl_remote.observed.data.keys import KeyValue, Selection, to_base64
 from etcdctl_remote.observed.data.quota import MAX_WRITE_BYTES
 from etcdctl_remote.plan.steps.keys import SkipReason, WriteKeys
 from tests.contract.tls_member import LoopbackHost, running_member
+from tests.lab.archives import FOR_TESTS
 from tests.waiting import until
 
 pytestmark = pytest.mark.contract

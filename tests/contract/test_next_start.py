@@ -15,8 +15,8 @@ import pytest
 
 from etcdctl_remote import scripts
 from etcdctl_remote.features.attach.installation.next_start import one_setting_a_line
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.plan.steps.next_start import NOT_TRIED
+from tests.lab.archives import FOR_TESTS
 from tests.shells import runs, sh
 from tests.waiting import PATIENCE
 

@@ -21,7 +21,6 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.etcd.api.grpc import Grpc
 from etcdctl_remote.features.adoption.steps import EndRecord
 from etcdctl_remote.features.auth.steps import ChangeAuth
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.features.patroni import outage_pause, patroni, resume
 from etcdctl_remote.features.patroni.part import PatroniPart
 from etcdctl_remote.features.patroni.record import read_records
@@ -35,6 +34,7 @@ from etcdctl_remote.plan.steps.node import RestartEtcd
 from etcdctl_remote.remote.fleet import Fleet
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.contract.tls_member import LoopbackHost
+from tests.lab.archives import FOR_TESTS
 from tests.simulation.cluster import Crash
 from tests.simulation.consent import unattended_consent
 from tests.unit.desired.inventories import parse_inventory

@@ -13,12 +13,12 @@ from dataclasses import dataclass, field
 import pytest
 
 from etcdctl_remote.etcd.api.grpc import Grpc
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.clients.patroni_search import Search, find_scopes
 from etcdctl_remote.observed.data import keys
 from etcdctl_remote.observed.data.keys import to_base64
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.contract.tls_member import LoopbackHost
+from tests.lab.archives import FOR_TESTS
 from tests.unit.features.patroni import patroni_keys
 from tests.waiting import PATIENCE
 

@@ -13,13 +13,13 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.etcd.files.revisions import Revisions
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.features.patroni import old_keys
 from etcdctl_remote.features.patroni.rebuild_pause import Pause
 from etcdctl_remote.features.patroni.steps import EditSnapshot
 from etcdctl_remote.observed.data.keys import KeyValue
 from etcdctl_remote.plan.step import ignore_progress
 from tests.contract.plain_member import running_etcd, wait_for_leader
+from tests.lab.archives import FOR_TESTS
 from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
 from tests.unit.features.patroni.patroni_keys import keys, member, scopes

@@ -19,7 +19,6 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.features.certificates.issue import issue
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.connectivity.attempt import Reach, connect
 from etcdctl_remote.observed.connectivity.setup import Port, Url
 from etcdctl_remote.observed.member.etcdctl import listed_by_peer_port
@@ -31,6 +30,7 @@ from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.tunnels import SshTunnel
 from etcdctl_remote.values.secret import Secret
 from tests.contract.tls_member import ETCDCTL_TIMEOUTS, tls_flags
+from tests.lab.archives import FOR_TESTS
 from tests.lab.fixture_types import Release
 from tests.ports import free_port
 from tests.waiting import PATIENCE

@@ -26,8 +26,8 @@ import pytest
 from etcdctl_remote.etcd.files.wal import Reading, Tail
 from etcdctl_remote.features.backups.steps.recover import SnapshotFromData, Unreadable
 from etcdctl_remote.features.backups.trial_member import drill_locally
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from tests.contract.plain_member import SEGMENT, running_etcd, wait_for_leader
+from tests.lab.archives import FOR_TESTS
 from tests.lab.fixture_types import NEWEST, Release
 from tests.ports import free_port
 from tests.shells import runs

@@ -17,10 +17,10 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.desired.inventory.model import Version
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.features.recovery.revisions import can_raise, first_revision
 from etcdctl_remote.plan.steps.restore import RAISE, Places, PrepareData, PutBack, SwapData
 from tests.contract.plain_member import running_etcd, wait_for_leader
+from tests.lab.archives import FOR_TESTS
 from tests.lab.fixture_types import Release
 from tests.simulation.fake_hosts import LocalHost
 

@@ -25,11 +25,11 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Versio
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.rollout.trials.new_settings import trial_starts
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.pki.renewal import first_generation, renew_leaves
 from etcdctl_remote.plan.steps.snapshot import main_error_line
 from etcdctl_remote.plan.steps.trial_start import CLIENTS, MEMBERS, OTHERS
+from tests.lab.archives import FOR_TESTS
 from tests.lab.fixture_types import Release
 from tests.ports import free_port
 from tests.shells import runs, sh

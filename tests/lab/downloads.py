@@ -10,9 +10,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from etcdctl_remote.features.lab import releases
 from etcdctl_remote.features.lab.hosts import execute, write
 from etcdctl_remote.features.lab.model import Lab, LabNode
+from tests.lab import archives
 from tests.unit.mirror import Mirror, serve
 
 LENT = "/usr/local/lib/lent"
@@ -35,7 +35,7 @@ def lend(node: LabNode, program: str) -> None:
 @contextmanager
 def mirror_of(lab: Lab, version: str) -> Iterator[Mirror]:
     """Serve a release on this computer's address in the lab's network."""
-    archive = releases.ensure(version)
+    archive = archives.ensure(version)
     # Connecting a UDP socket sends nothing, but chooses the source address.
     with socket.socket(type=socket.SOCK_DGRAM) as route:
         route.connect((lab.nodes[0].address, 22))

@@ -7,11 +7,11 @@ from pathlib import Path
 from typing import Protocol, TypedDict, Unpack
 
 from etcdctl_remote.features.lab import nodes as labs
-from etcdctl_remote.features.lab import releases
+from tests.lab import archives
 
-NEWEST = releases.FOR_TESTS[0]
-UPGRADE = releases.FOR_TESTS[:2]
-MATRIX_ONLY = releases.FOR_TESTS[2:]
+NEWEST = archives.FOR_TESTS[0]
+UPGRADE = archives.FOR_TESTS[:2]
+MATRIX_ONLY = archives.FOR_TESTS[2:]
 """`make test` uses only the newest, and `make check` the two that an upgrade needs."""
 MIXED = "debian12,debian13"
 """The systems of the clusters in `make check` and `make lives`."""

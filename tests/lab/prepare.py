@@ -11,9 +11,10 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 from etcdctl_remote.errors import Failed, Problem
-from etcdctl_remote.features.lab import engine, image, releases
+from etcdctl_remote.features.lab import engine, image
 from etcdctl_remote.features.lab.machine import Say, arch, ensure_program
 from tests import exit_codes
+from tests.lab import archives
 from tests.lab.emulation import emulate
 from tests.lab.fixture_types import MATRIX_ONLY, MIXED, UPGRADE
 
@@ -22,7 +23,7 @@ def demo(say: Say) -> None:
     """Prepare for three Debian 12 nodes with the current release. `make test` needs no more."""
     engine.connect(say)
     image.ensure("debian12", say)
-    releases.ensure(releases.FOR_TESTS[0], say=say)
+    archives.ensure(archives.FOR_TESTS[0], say=say)
 
 
 def check(say: Say) -> None:
@@ -34,7 +35,7 @@ def check(say: Say) -> None:
     with ThreadPoolExecutor(1) as pool:
         images = [pool.submit(image.ensure, system, say) for system in MIXED.split(",")]
         for version in UPGRADE:
-            _try(partial(releases.ensure, version, say=say), say)
+            _try(partial(archives.ensure, version, say=say), say)
         for future in images:
             future.result()
 
@@ -43,7 +44,7 @@ def matrix(say: Say) -> None:
     """Prepare for `make matrix`: as `check`, plus the other releases and images, another architecture, and PostgreSQL."""
     check(say)
     for version in MATRIX_ONLY:
-        _try(partial(releases.ensure, version, say=say), say)
+        _try(partial(archives.ensure, version, say=say), say)
     _try(partial(ensure_program, "pg_ctlcluster", "postgresql", "python3-venv", say=say), say)
     for os_name in image.SUITES | image.UUTILS:
         image.ensure(os_name, say)
@@ -53,7 +54,7 @@ def matrix(say: Say) -> None:
 def _other_architecture(say: Say) -> None:
     machine = "arm64" if arch() == "amd64" else "amd64"
     emulate(machine, say)
-    releases.ensure(releases.FOR_TESTS[0], say=say, machine=machine)
+    archives.ensure(archives.FOR_TESTS[0], say=say, machine=machine)
 
 
 def _try(make: Callable[[], object], say: Say) -> None:

@@ -81,7 +81,7 @@ def inventory(lab: Lab, version: str) -> str:
         f"ssh: {{user: ops, key: {lab.key}, known_hosts: {lab.known_hosts}{jump}}}",
         "nodes:",
         *(f"  {node.name}: {node.address}" for node in lab.nodes),
-        "release:",
-        f'  archive: "{releases.pattern()}"',
     ]
+    if any(releases.cache().glob("v*/*.tar.gz")):  # else `deploy` downloads the official archive
+        lines += ["release:", f'  archive: "{releases.pattern()}"']
     return "\n".join(lines) + "\n"

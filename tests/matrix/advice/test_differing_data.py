@@ -3,8 +3,8 @@
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
-from etcdctl_remote.features.lab.releases import BUILT_WITH_GO
 from tests.cluster import damaged_value, drive
+from tests.lab.archives import BUILT_WITH_GO
 from tests.waiting import until
 
 pytestmark = pytest.mark.cluster

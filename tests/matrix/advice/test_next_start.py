@@ -7,10 +7,10 @@ such as a *drop-in*: a file that adds lines to a unit.
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
-from etcdctl_remote.features.lab.releases import BUILT_WITH_GO
 from tests import exit_codes
 from tests.cluster import adopting, drive, follow_advice, saved_cluster
 from tests.cluster.installers import INSTALLERS, installed_cluster
+from tests.lab.archives import BUILT_WITH_GO
 from tests.waiting import until
 
 pytestmark = pytest.mark.cluster

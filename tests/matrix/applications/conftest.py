@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.features.lab import releases
 from etcdctl_remote.features.lab.nodes import Shape
 from tests.cluster import applications
+from tests.lab import archives
 from tests.lab.fixture_types import NEWEST
 from tests.matrix.applications.real_programs import remove_programs
 from tests.matrix.mistakes.hand_made import hand_made
@@ -17,7 +17,7 @@ def installed_cluster(lab_for_module):
     lab = lab_for_module(Shape(nodes=4, os="debian12"), NEWEST)
     with (
         applications.install_programs(lab, lab.nodes[-1], newest=True),
-        hand_made(lab, releases.ensure) as cluster,
+        hand_made(lab, archives.ensure) as cluster,
     ):
         yield cluster
 

@@ -14,7 +14,6 @@ import pytest
 from etcdctl_remote.etcd.files.stored_cluster import stored_cluster
 from etcdctl_remote.features.backups.stored.raw_database import append_checksum
 from etcdctl_remote.features.compare.differences import History, differences
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from etcdctl_remote.features.patroni import old_keys
 from etcdctl_remote.features.patroni.steps import EditSnapshot
 from etcdctl_remote.features.recovery.key_source import keys_in_backup
@@ -23,6 +22,7 @@ from etcdctl_remote.plan.step import ignore_progress
 from etcdctl_remote.values.secret import Login, Secret
 from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.contract.tls_member import ETCDCTL_TIMEOUTS
+from tests.lab.archives import FOR_TESTS
 from tests.simulation.fake_hosts import LocalHost
 from tests.waiting import PATIENCE, until
 

@@ -11,9 +11,9 @@ from typing import NamedTuple
 import pytest
 import yaml
 
-from etcdctl_remote.features.lab import releases
 from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import drive
+from tests.lab import archives
 from tests.lab.fixture_types import LabFactory
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -26,7 +26,7 @@ class Login(NamedTuple):
     """Whether a note says that the task could not tell if auth is on."""
 
 
-@pytest.mark.parametrize("version", releases.FOR_TESTS)
+@pytest.mark.parametrize("version", archives.FOR_TESTS)
 def test_patroni_section_has_a_login_only_while_auth_is_enabled(
     lab_factory: LabFactory, version: str, tmp_path: Path
 ) -> None:

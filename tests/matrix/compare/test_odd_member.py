@@ -12,10 +12,10 @@ import shlex
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
-from etcdctl_remote.features.lab.releases import FOR_TESTS
 from tests import exit_codes
 from tests.cluster import damaged_value, drive, follow_advice, invariants, saved_cluster
 from tests.cluster.damaged_value import EVIL, GOOD, KEY, damage, values
+from tests.lab.archives import FOR_TESTS
 from tests.waiting import until
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]

@@ -7,11 +7,11 @@ import sys
 import pytest
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.features.lab import machine, releases
+from etcdctl_remote.features.lab import machine
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab, each
 from tests.cluster import drive
-from tests.lab import emulation, variants
+from tests.lab import archives, emulation, variants
 from tests.lab.fixture_types import NEWEST
 
 pytestmark = [pytest.mark.alone, pytest.mark.cluster]
@@ -34,7 +34,7 @@ def test_mixed_amd64_and_arm64_cluster_works(lab3: Lab) -> None:
     foreign = "arm64" if native == "amd64" else "amd64"
     try:
         emulation.emulate(foreign)
-        releases.ensure(NEWEST, machine=foreign)
+        archives.ensure(NEWEST, machine=foreign)
     except Failed as error:
         pytest.skip(str(error))
     emulated = lab3.nodes[0]

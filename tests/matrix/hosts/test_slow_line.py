@@ -24,6 +24,7 @@ from etcdctl_remote.tasks.runner.open_session import open_session
 from tests.cluster import drive, saved_cluster
 from tests.cluster.database_load import GatewayClient, fill_with_text, tls_context
 from tests.cluster.slow_line import slow_line
+from tests.lab import archives
 from tests.lab.downloads import lend, mirror_of
 from tests.lab.fixture_types import LabFactory
 
@@ -35,7 +36,7 @@ MAX_BYTES = 30_000
 
 @pytest.mark.preinstalled
 @pytest.mark.parametrize("metrics", ["basic", "extensive"])
-@pytest.mark.parametrize("version", releases.FOR_TESTS)
+@pytest.mark.parametrize("version", archives.FOR_TESTS)
 def test_an_observation_takes_at_most_30_kb_from_a_host(
     lab_factory: LabFactory, version: str, metrics: str
 ) -> None:
@@ -87,7 +88,7 @@ def test_a_long_upload_names_the_setting_that_lets_hosts_download(lab3: Lab) -> 
 
 def test_hosts_download_the_release_or_get_an_upload(lab3: Lab) -> None:
     """n1 has curl, n2 has wget, and n3 has neither. So the archive is uploaded only to n3."""
-    version = releases.FOR_TESTS[0]
+    version = archives.FOR_TESTS[0]
     lend(lab3.nodes[0], "curl")
     lend(lab3.nodes[1], "wget")
     with mirror_of(lab3, version) as mirror, slow_line(lab3, round_trip=0, down=1e9) as line:

@@ -13,7 +13,7 @@ import pytest
 
 from etcdctl_remote.desired.etcd import versions
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.features.lab.releases import find_go
+from tests.lab.archives import find_go
 
 MODULE = "go.etcd.io/etcd/server/v3"
 SCRIPT = Path(__file__).parents[3] / "scripts/versions.py"

@@ -10,11 +10,11 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.features.lab import releases
+from tests.lab import archives
 
 
 @pytest.mark.cluster
-@pytest.mark.parametrize("version", releases.FOR_TESTS)
+@pytest.mark.parametrize("version", archives.FOR_TESTS)
 def test_a_release_has_the_official_layout(version: str, release: Callable[[str], Path]) -> None:
     archive = release(version)
     assert archive.parent.name == f"v{version}"
@@ -34,8 +34,8 @@ def test_packing_the_same_programs_gives_an_identical_archive(tmp_path: Path) ->
         tree = tmp_path / number / "tree"
         tree.mkdir(parents=True)
         (tree / "etcd").write_bytes(b"program")
-        releases._pack(releases.archive_name("3.6.18"), tree, tmp_path / number, "Made up.")
-        sums.append(releases._sha256(tmp_path / number / releases.archive_name("3.6.18")))
+        archives._pack(archives.archive_name("3.6.18"), tree, tmp_path / number, "Made up.")
+        sums.append(archives._sha256(tmp_path / number / archives.archive_name("3.6.18")))
     assert sums[0] == sums[1]
 
 
@@ -43,12 +43,12 @@ def test_a_tampered_archive_is_not_taken(tmp_path: Path) -> None:
     # No source has this version, so only the cached archive can provide it.
     folder = tmp_path / "v3.4.99"
     folder.mkdir()
-    archive = folder / releases.archive_name("3.4.99")
+    archive = folder / archives.archive_name("3.4.99")
     archive.write_bytes(b"honest")
     digest = hashlib.sha256(b"honest").hexdigest()
     (folder / "SHA256SUMS").write_text(f"{digest}  {archive.name}\n", encoding="ascii")
-    assert releases.ensure("3.4.99", tmp_path) == archive
+    assert archives.ensure("3.4.99", tmp_path) == archive
     archive.write_bytes(b"tampered")
     with pytest.raises(Failed, match=r"cannot get etcd 3\.4\.99 from any source") as caught:
-        releases.ensure("3.4.99", tmp_path)
+        archives.ensure("3.4.99", tmp_path)
     assert caught.value.hosts.keys() == {"official", "go modules", "debian"}

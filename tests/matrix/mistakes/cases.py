@@ -7,7 +7,7 @@ import random
 from collections import Counter
 from dataclasses import dataclass
 
-from etcdctl_remote.features.lab.releases import FOR_TESTS
+from tests.lab.archives import FOR_TESTS
 
 from . import wrong_files, wrong_hosts, wrong_owners, wrong_settings, wrong_syntax, wrong_units
 from .certificates import Certificate

@@ -6,8 +6,8 @@ import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab
-from etcdctl_remote.features.lab.releases import BUILT_WITH_GO
 from tests.cluster import drive, invariants
+from tests.lab.archives import BUILT_WITH_GO
 from tests.lab.fixture_types import Release
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.desired.etcd import versions
-from etcdctl_remote.features.lab.releases import archive_name
 from tests.cluster import drive
+from tests.lab.archives import archive_name
 from tests.lab.fixture_types import NEWEST
 from tests.unit.mirror import Mirror, serve
 

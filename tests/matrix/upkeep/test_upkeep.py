@@ -19,11 +19,11 @@ import pytest
 from etcdctl_remote.features.lab import nodes as labs
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab, each
-from etcdctl_remote.features.lab.releases import BUILT_WITH_GO, FOR_TESTS
 from tests import exit_codes
 from tests.cluster import database_load, drive, full_database, invariants
 from tests.cluster.database_load import GatewayClient
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT, last_run
+from tests.lab.archives import BUILT_WITH_GO, FOR_TESTS
 from tests.lab.fixture_types import LabFactory, Release
 from tests.reporting import SUMMARY_LINE
 

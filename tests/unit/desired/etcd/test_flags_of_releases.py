@@ -17,7 +17,7 @@ import pytest
 from etcdctl_remote.desired.etcd import settings, versions
 from etcdctl_remote.desired.etcd.owned import OWNED
 from etcdctl_remote.desired.host.build_host_spec import Membership, flags
-from etcdctl_remote.features.lab.releases import FOR_TESTS
+from tests.lab.archives import FOR_TESTS
 from tests.lab.fixture_types import Release
 from tests.unit.desired.inventories import parse_inventory
 from tests.waiting import PATIENCE

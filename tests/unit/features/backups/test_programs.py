@@ -15,7 +15,7 @@ from etcdctl_remote.desired.etcd.release import archive_url
 from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.features.backups.programs import unpack_local_programs
-from etcdctl_remote.features.lab.releases import PROGRAMS
+from tests.lab.archives import PROGRAMS
 from tests.macos import darwin_zip
 
 NEW = Version(3, 6, 14)
