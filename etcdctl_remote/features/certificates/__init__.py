@@ -1,4 +1,4 @@
 """Create, list, issue, renew, revoke and back up certificates and CAs: `rotate-certs` and `certs.*`.
 
-Start with `rotate.py`, then `replace_ca.py`. The store that they change is `pki/`.
+Start with `rotate.py`, then `replace_ca.py`. The store, and the rules for what is due (`reasons.py`), are in `pki/`.
 """

@@ -1,4 +1,4 @@
 """A cluster's life cycle: `init`, `plan`, `deploy`, `start`, `stop`, `restart` and `destroy`.
 
-Start with `deploy.py`. What a rollout shares with other features is in `engine/rollout/`.
+Start with `deploy.py`. `engine/rollout/` plans the changes, and `plan/steps/` has the installation and the trial start.
 """
