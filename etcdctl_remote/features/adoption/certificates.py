@@ -9,7 +9,6 @@ from collections.abc import Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...engine.installation.discovery.certificate_files import KIND_OF_PORT
 from ...engine.session.session import Session
 from ...errors import Refused, UsageError
 from ...observed.state import ClusterState
@@ -25,6 +24,7 @@ from ...values.secret import Secret
 from ..certificates import from_hosts
 from ..certificates.init import Imports, read_imports
 from ..certificates.restore import signing_key_file, staging_store, swap_in
+from .certificate_files import KIND_OF_PORT
 from .read_hosts import RunningMembers, refuse_unadoptable
 from .running_etcd import RunningEtcd, read_files
 

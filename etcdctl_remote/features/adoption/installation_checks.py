@@ -15,7 +15,6 @@ from ...desired.inventory.init import SshFlags
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.other_installation import advise_both_ways
 from ...desired.layout import Layout
-from ...engine.installation.discovery.certificate_files import KIND_OF_PORT
 from ...engine.rollout.checks import host_setup
 from ...errors import BadInventory, Refused
 from ...observed.observe import Question, observe
@@ -27,6 +26,7 @@ from ...remote.fleet import Fleet
 from ...remote.host import Host
 from ...remote.sudo_log import RECORDS_OUTPUT, read_recording
 from ...values.codes import Coded, code_of
+from .certificate_files import KIND_OF_PORT
 from .describe import LOCAL, describe, differences, own_entry
 from .forced_start import find_forced_start
 from .host_progress import log_linked, old_unit

@@ -20,12 +20,7 @@ from ...desired.inventory.model import NodeSpec, Version
 from ...desired.layout import Layout
 from ...engine.installation.discovery import config
 from ...engine.installation.discovery.candidates import HostScan
-from ...engine.installation.discovery.certificate_files import (
-    IMPORT_ADVICE,
-    CertificateFiles,
-    key_names,
-    read_certificate_files,
-)
+from ...engine.installation.discovery.files import key_names
 from ...engine.installation.discovery.found import FoundEtcd
 from ...engine.installation.discovery.locate import search
 from ...errors import Refused
@@ -40,6 +35,7 @@ from ...remote.runners import Unit
 from ...values import untrusted
 from ...values.codes import Coded
 from ...values.secret import Login
+from .certificate_files import IMPORT_ADVICE, CertificateFiles, read_certificate_files
 
 OLDEST = Version(3, 4, 0)
 _NO_UNIT = "etcd was not started by a systemd service of its own, so it could not be given back"

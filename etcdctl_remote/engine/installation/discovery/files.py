@@ -1,8 +1,9 @@
-"""Read the config file of another tool's etcd."""
+"""Read the config file of another tool's etcd, and name the places of its CA keys."""
 
 from __future__ import annotations
 
 import posixpath
+from collections.abc import Iterable
 from dataclasses import replace
 
 from ....errors import Failed
@@ -34,3 +35,9 @@ def read_settings(host: Host, etcd: FoundEtcd) -> FoundEtcd:
     flags = config.absolute(flags, etcd.cwd)
     on_host = {name: etcd.on_host(value) for name, value in flags.items() if name.endswith(("-file", "-dir"))}
     return replace(etcd, flags=flags | on_host)
+
+
+def key_names(cas: Iterable[str]) -> tuple[str, ...]:
+    """List the usual paths of these CAs' keys: for `ca.pem`, `ca-key.pem` (cfssl) and `ca.key` (openssl, kubeadm)."""
+    stems = map(posixpath.splitext, dict.fromkeys(cas))
+    return tuple(name for stem, suffix in stems for name in (f"{stem}-key{suffix}", f"{stem}.key"))

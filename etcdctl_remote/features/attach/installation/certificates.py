@@ -12,7 +12,7 @@ from datetime import UTC, datetime
 from cryptography import x509
 
 from .... import scripts
-from ....engine.installation.discovery.certificate_files import key_names
+from ....engine.installation.discovery.files import key_names
 from ....engine.installation.discovery.found import FoundEtcd
 from ....errors import Failed
 from ....observed.certificates.on_node import OwnersCertificate

@@ -5,17 +5,16 @@ Whatever cannot be adopted raises ValueError.
 
 from __future__ import annotations
 
-import posixpath
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ....desired.layout import certificate_flags
-from ....observed.certificates.pem_files import parse_bundle
-from ....pki import chain
-from ....pki.crl import Port
-from ....pki.inspect import Leaf, is_ca
-from ....pki.profiles import Kind
-from .config import Flags
+from ...desired.layout import certificate_flags
+from ...engine.installation.discovery.config import Flags
+from ...observed.certificates.pem_files import parse_bundle
+from ...pki import chain
+from ...pki.crl import Port
+from ...pki.inspect import Leaf, is_ca
+from ...pki.profiles import Kind
 
 IMPORT_ADVICE = "save a snapshot with its own etcdctl, and run `restore --from FILE --foreign` on other hosts"
 """The way out for a cluster that cannot be adopted."""
@@ -49,12 +48,6 @@ class CertificateFiles:
         return certificate_flags(self.ca_paths["client"], client.path, client.key_path) if client else ()
 
 
-def key_names(cas: Iterable[str]) -> tuple[str, ...]:
-    """List the usual paths of these CAs' keys: for `ca.pem`, `ca-key.pem` (cfssl) and `ca.key` (openssl, kubeadm)."""
-    stems = map(posixpath.splitext, dict.fromkeys(cas))
-    return tuple(name for stem, suffix in stems for name in (f"{stem}-key{suffix}", f"{stem}.key"))
-
-
 def read_certificate_files(flags: Flags, read: Callable[[Sequence[str]], list[bytes]]) -> CertificateFiles:
     """Read the certificates of each port that listens on https. `read` returns the contents of files, by their paths."""
     leaves = {}
@@ -68,7 +61,8 @@ def read_certificate_files(flags: Flags, read: Callable[[Sequence[str]], list[by
         key_path = flags.get(f"{prefix}key-file", "")
         if not (cert_path and ca_path and key_path):
             raise ValueError(
-                f"its {port} port has TLS without a certificate file or without a trusted CA: {IMPORT_ADVICE}"
+                f"its {port} port has TLS without a certificate file (`auto-tls`) or without a trusted CA: "
+                f"{IMPORT_ADVICE}"
             )
         presented, cas = map(parse_bundle, read([cert_path, ca_path]))
         if not (presented and cas and all(is_ca(ca.certificate) for ca in cas)):
