@@ -81,8 +81,8 @@ class Session:
     access: StoreAccess = field(default_factory=StoreAccess)
     contact: Contact = field(default_factory=Contact)
     guards: Guards = field(default_factory=Guards)
-    is_converged: Callable[[Session], bool] = lambda session: False
-    """Says whether `plan` would be empty. The runner supplies it, because that takes all operations."""
+    plan_silently: Callable[[Session], Plan | None] = lambda session: None
+    """Returns what `plan` would show; None for a refusal. The runner supplies it, because that takes all features."""
     make_observer: Callable[..., Observer] = _our_observer
     """Makes the observer. An attached cluster has another kind."""
     make_installation: Callable[[Session], object] = lambda session: None

@@ -6,10 +6,9 @@ dropped, and the next change then records its end. What cannot be observed count
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
-from functools import cache
 
 from ...desired.inventory import reader
 from ...desired.inventory.model import ClusterSpec, NodeSpec
@@ -20,6 +19,7 @@ from ...engine.session.session import Session
 from ...observed.host.change_record import Work
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState, Data
+from ...plan.step import Plan
 from ...values.codes import Coded
 from ...values.ending import BY_DEPLOY, UNRECORDED, Ending
 from ...values.quantities import join_words
@@ -47,12 +47,11 @@ def work_left(session: Session, state: ClusterState, shown: Collection[str]) -> 
         return []
     records = session.records
     cluster = replace(session.cluster, version=reader.load(session.cluster.source).version)
-    has_plan = cache(lambda: _has_plan(session))
     by_command: dict[str, Left] = {}
     for work in list(records.unfinished):
         if _is_shown(work, state, shown):
             continue
-        if rest := _rest(session, cluster, state, work, has_plan):
+        if rest := _rest(session, cluster, state, work):
             by_command.setdefault(str(rest), _describe(work, rest, session, state))
         else:
             records.unfinished.remove(work)
@@ -70,9 +69,7 @@ def _is_shown(work: Work, state: ClusterState, shown: Collection[str]) -> bool:
     return any(code in shown for code in OWN_CODES.get(work.ending.task, ()))
 
 
-def _rest(
-    session: Session, cluster: ClusterSpec, state: ClusterState, work: Work, has_plan: Callable[[], bool]
-) -> Ending | None:
+def _rest(session: Session, cluster: ClusterSpec, state: ClusterState, work: Work) -> Ending | None:
     """Return the command that does what is left of the work; None if nothing is."""
     ending = work.ending
     match ending.task:
@@ -90,12 +87,14 @@ def _rest(
         case "rotate-certs" if ending.has("force") and cluster.clients:
             return ending  # the store has the nodes' new certificates, but the clients get theirs last
         case "deploy" | "readdress" | "rotate-certs":
-            return ending.without("force") if has_plan() else None
+            return ending.without("force") if _has_plan(session) else None
         case _:
             return ending
     if is_half_done:
         return ending
-    return BY_DEPLOY if has_plan() else None  # such as the clients' files; the task itself would begin anew
+    return (
+        BY_DEPLOY if _has_plan(session) else None
+    )  # such as the clients' files; the task itself would begin anew
 
 
 def _not_restarted(cluster: ClusterSpec, state: ClusterState, work: Work) -> Iterator[str]:
@@ -134,9 +133,14 @@ def _has_current_store(session: Session) -> bool:
     return not session.access.outdated_parts and session.certs.readable() is not None
 
 
+def _plan_of_deploy(session: Session) -> Plan | None:
+    """Return what `plan` would show; None if it cannot be made."""
+    return session.plan_silently(session) if _has_current_store(session) and not session.unreachable else None
+
+
 def _has_plan(session: Session) -> bool:
-    """Whether `plan` has steps, or cannot be made."""
-    return bool(session.unreachable) or not (_has_current_store(session) and session.is_converged(session))
+    plan = _plan_of_deploy(session)
+    return plan is None or bool(plan) or plan.incomplete
 
 
 def _describe(work: Work, rest: Ending, session: Session, state: ClusterState) -> Left:
@@ -171,4 +175,7 @@ def _precondition(rest: Ending, session: Session, state: ClusterState) -> str:
         return "once all members are healthy again, "
     if rest.task in ("deploy", "rotate-certs") and not _has_current_store(session):
         return f"in a folder with the current certs/{session.cluster.name}, "
+    plan = _plan_of_deploy(session) if rest.task in ("deploy", "readdress", "rotate-certs") else None
+    if plan is not None and plan.left_out and not plan.steps:
+        return f"{join_words(plan.left_out)} cannot be updated, and `plan` says why; when that is fixed, "
     return ""

@@ -19,6 +19,7 @@ from .deferred import Deferred, load
 if TYPE_CHECKING:
     from ...engine.session.session import Session
     from ...plan.journal import Journal
+    from ...plan.step import Plan
 
 
 @Deferred
@@ -29,20 +30,20 @@ def _prepare_session() -> Callable[[Session, Path, TaskPolicy], AbstractContextM
 
 
 @Deferred
-def _is_converged() -> Callable[[Session], bool]:
-    from .silent_plan import is_converged
+def _plan_silently() -> Callable[[Session], Plan | None]:
+    from .silent_plan import plan_silently
 
-    return is_converged
+    return plan_silently
 
 
-def _converged_once() -> Callable[[Session], bool]:
-    """Keep the answer, because both `status` and its last lines ask."""
-    answers: list[bool] = []
+def _plan_once() -> Callable[[Session], Plan | None]:
+    """Keep the plan, because both `status` and its last lines ask."""
+    plans: list[Plan | None] = []
 
-    def ask(session: Session) -> bool:
-        if not answers:
-            answers.append(_is_converged(session))
-        return answers[0]
+    def ask(session: Session) -> Plan | None:
+        if not plans:
+            plans.append(_plan_silently(session))
+        return plans[0]
 
     return ask
 
@@ -92,7 +93,7 @@ def open_session(
 
         access = StoreAccess(keys, root_password=root_password)
         connected = Session(
-            cluster, fleet, journal, ui, unreachable, access=access, is_converged=_converged_once()
+            cluster, fleet, journal, ui, unreachable, access=access, plan_silently=_plan_once()
         )
         yield stack.enter_context(_prepare_session(connected, path, policy))
 

@@ -10,6 +10,7 @@ from ...engine.session.task_policy import PLAN
 from ...engine.session.user_interface import UserInterface
 from ...errors import Problem
 from ...features.deploy.deploy import deploy
+from ...plan.step import Plan
 from .parts import run_with_parts
 
 
@@ -25,12 +26,11 @@ class _Nobody:
         return False
 
 
-def is_converged(session: Session) -> bool:
-    """Whether a deploy would have nothing to do. False if it would be refused."""
+def plan_silently(session: Session) -> Plan | None:
+    """Return the plan of a deploy; None if it would be refused."""
     silent = replace(session, ui=UserInterface(), journal=None, guards=Guards())
     consent = Consent(lambda plan: None, _Nobody(), dry_run=True)
     try:
-        plan = run_with_parts(silent, consent, PLAN, deploy)
+        return run_with_parts(silent, consent, PLAN, deploy)
     except Problem:
-        return False
-    return not (plan or plan.incomplete)
+        return None
