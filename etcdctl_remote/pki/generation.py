@@ -24,6 +24,9 @@ if TYPE_CHECKING:
     from .outgoing_csr import Request
     from .reasons import Change
 
+BUNDLES = ("ca.crt", "peer-ca.crt")
+"""The files of a node with the CAs that its two ports trust."""
+
 Slot = tuple[str, Kind]
 """A node's name and the kind of leaf."""
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.observed.connectivity.client_port import Api, ApiState, PortClient
+from etcdctl_remote.features.applications.client_port import Api, ApiState, PortClient
 from etcdctl_remote.observed.connectivity.setup import Url
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.values.secret import Secret

@@ -10,9 +10,9 @@ from contextlib import suppress
 
 import pytest
 
+from etcdctl_remote.features.applications.client_port import PortClient
 from etcdctl_remote.features.status import log_events
 from etcdctl_remote.features.status.rejections import rejections
-from etcdctl_remote.observed.connectivity.client_port import PortClient
 from etcdctl_remote.observed.connectivity.setup import Url
 from tests.contract.tls_member import LoopbackHost, running_member
 from tests.lab.archives import FOR_TESTS

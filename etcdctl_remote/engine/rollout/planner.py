@@ -12,7 +12,7 @@ The first deploy is in `first_start`, and a change to a working cluster in `plan
 from __future__ import annotations
 
 from ...observed.diagnosis.data_loss import majority_readdressed
-from ...observed.diagnosis.status_advice import downgrade_notes
+from ...observed.diagnosis.mixed_versions import downgrade_notes
 from ...observed.state import ClusterState, Data
 from ...plan import conditions
 from ...plan.permit import permit_for_steps

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
+from ...observed.diagnosis.mixed_versions import downgrade_target
 from ...observed.state import ClusterState, Data
-from ...plan.version_conditions import downgrade_target
 from . import restore_state
 from .checks.release import version_of
 

@@ -12,7 +12,6 @@ from datetime import UTC, datetime
 from ...engine.session.session import Session
 from ...errors import Refused, UsageError
 from ...observed.state import ClusterState
-from ...pki import from_nodes
 from ...pki.archive import StoreArchive, write
 from ...pki.authority import Authority, Credential, key_pem, load_key
 from ...pki.crl import Port
@@ -21,7 +20,7 @@ from ...pki.inspect import read_leaf
 from ...pki.renewal import new_authority, renew_leaves
 from ...remote.host import Host
 from ...values.secret import Secret
-from ..certificates import from_hosts
+from ..certificates import from_hosts, from_nodes
 from ..certificates.init import Imports, read_imports
 from ..certificates.restore import signing_key_file, staging_store, swap_in
 from .certificate_files import KIND_OF_PORT

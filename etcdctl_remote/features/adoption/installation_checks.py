@@ -19,13 +19,13 @@ from ...engine.rollout.checks import host_setup
 from ...errors import BadInventory, Refused
 from ...observed.observe import Question, observe
 from ...observed.state import ClusterState, HostState
-from ...pki.from_nodes import authority_of
 from ...pki.inspect import lacking_names
 from ...pki.profiles import node_profiles
 from ...remote.fleet import Fleet
 from ...remote.host import Host
 from ...remote.sudo_log import RECORDS_OUTPUT, read_recording
 from ...values.codes import Coded, code_of
+from ..certificates.from_nodes import authority_of
 from .certificate_files import KIND_OF_PORT
 from .describe import LOCAL, describe, differences, own_entry
 from .forced_start import find_forced_start

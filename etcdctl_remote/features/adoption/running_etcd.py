@@ -22,7 +22,7 @@ from ...engine.installation.discovery import config
 from ...engine.installation.discovery.candidates import HostScan
 from ...engine.installation.discovery.files import key_names
 from ...engine.installation.discovery.found import FoundEtcd
-from ...engine.installation.discovery.locate import search
+from ...engine.installation.discovery.search import search
 from ...errors import Refused
 from ...etcd.api.responses import DENIAL
 from ...observed.connectivity.setup import MemberSetup, names_in_inventory

@@ -6,9 +6,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import zip_longest
 
-from ...observed.connectivity.client_port import Api
 from ...observed.connectivity.setup import Url, urls_in
 from ...values.codes import Coded
+from .client_port import Api
 from .files import ApplicationFiles
 from .programs import API_SERVER, FoundProgram
 from .settings import BadSettings, ClientFault, EtcdSettings, NotJudged, Setting

@@ -7,7 +7,6 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from ...observed.basis import Basis
-from ...observed.connectivity.client_port import ApiState
 from ...observed.connectivity.routes import proxy_variable
 from ...observed.connectivity.setup import Url
 from ...observed.diagnosis import journal_lines
@@ -16,6 +15,7 @@ from ...values import untrusted
 from ...values.codes import Coded
 from ...values.quantities import seconds
 from . import api_server, patroni
+from .client_port import ApiState
 from .endpoints import ApplicationHost, ClientEndpoint, EndpointTrial
 from .files import ApplicationFiles
 from .programs import API_SERVER, PATRONI, FoundProgram

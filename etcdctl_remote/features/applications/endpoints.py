@@ -11,7 +11,6 @@ from ...observed.basis import Basis
 from ...observed.connectivity import firewall, host_facts, routes
 from ...observed.connectivity.as_etcd import opens_for_etcd
 from ...observed.connectivity.attempt import BLOCKED, Destination, Reach
-from ...observed.connectivity.client_port import ClientPort, PortClient
 from ...observed.connectivity.host_facts import HostFacts
 from ...observed.connectivity.routes import IpRoute
 from ...observed.connectivity.setup import Port, Url
@@ -24,6 +23,7 @@ from ...remote.runners import MissingRunner
 from ...values import untrusted
 from ...values.codes import Coded
 from ...values.quantities import join_words
+from .client_port import ClientPort, PortClient
 from .members import MemberDemands
 from .settings import ClientFault, Setting
 

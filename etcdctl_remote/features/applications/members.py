@@ -16,7 +16,6 @@ from ...observed.certificates.verification import Bundle
 from ...observed.connectivity import host_facts
 from ...observed.connectivity.attempt import Destination, PortRequest, Reach, try_port
 from ...observed.connectivity.client_check import address_of
-from ...observed.connectivity.client_port import ClientPort, PortClient
 from ...observed.connectivity.host_facts import HostFacts
 from ...observed.connectivity.setup import MemberSetup, Port, Url, names_in_inventory, public, urls_in
 from ...observed.connectivity.sockets import as_address
@@ -25,6 +24,7 @@ from ...observed.state import ClusterState
 from ...pki.crl import parse_serials
 from ...pki.profiles import Address
 from ...remote.host import Host
+from .client_port import ClientPort, PortClient
 
 TLS_1_2 = "TLSv1.2"
 TLS_1_3 = "TLSv1.3"

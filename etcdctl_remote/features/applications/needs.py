@@ -10,8 +10,8 @@ from ...engine.installation.choice import installation_of
 from ...engine.session.session import Session
 from ...errors import Problem
 from ...observed.certificates.verification import usable_as
-from ...observed.connectivity.client_port import Api, ApiState
 from ...observed.host.findings import Finding, Grade
+from .client_port import Api, ApiState
 from .members import MemberDemands
 
 GATEWAY_USERS = "Patroni's etcd3, APISIX and other clients that use HTTP need it"

@@ -15,9 +15,9 @@ import yaml
 
 from ...desired.inventory.model import url as spelled_url
 from ...desired.inventory.yaml_edits import find_entry
-from ...observed.connectivity.client_port import Api
 from ...observed.connectivity.setup import Url, urls_in
 from ...values.codes import Coded
+from .client_port import Api
 from .files import ApplicationFile, ApplicationFiles, PathKind, printable_path
 from .programs import FoundProgram
 from .settings import BadSettings, ClientFault, EtcdSettings, NotJudged, Setting

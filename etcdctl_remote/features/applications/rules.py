@@ -10,13 +10,13 @@ from cryptography.x509.oid import NameOID
 
 from ...observed.basis import Basis
 from ...observed.certificates.verification import Bundle, anchors, has_namesake, usable_as, valid_for
-from ...observed.connectivity.client_port import Api, ApiState, ClientPort
 from ...observed.connectivity.setup import Url
 from ...observed.connectivity.tls_rules import name_cas, quote_subject
 from ...pki.inspect import Leaf
 from ...values import untrusted
 from ...values.codes import Coded
 from ...values.quantities import join_words
+from .client_port import Api, ApiState, ClientPort
 from .endpoints import ApplicationHost
 from .files import printable_path
 from .members import MemberDemands

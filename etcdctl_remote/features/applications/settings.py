@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from ...observed.basis import Basis
-from ...observed.connectivity.client_port import Api
 from ...observed.connectivity.setup import Url
 from ...values.codes import Coded
+from .client_port import Api
 
 
 @dataclass(frozen=True)

@@ -2,4 +2,5 @@
 
 Start with `save.py`. `locations/` are the places, `stored/` is what lies in them, and `salvage/` reads a damaged member.
 `observed/data/copies.py` ranks the copies, and the feature `recovery` puts one back.
+`baselines.py` notices that the revision has fallen, also for `status` and `health`.
 """

@@ -26,14 +26,14 @@ from ...engine.session.ownership import has_our_name
 from ...engine.session.session import Session
 from ...errors import Failed, Problem, Refused, gather, message_without_host
 from ...observed.state import ClusterState, HostState
-from ...pki import from_nodes, history, rotation, shared_secrets
+from ...pki import history, rotation, shared_secrets
 from ...pki.archive import StoreArchive, tree, write
 from ...pki.clients import client_certificates, passwords
-from ...pki.from_nodes import NAMES, Files
 from ...pki.generation import Generation
 from ...pki.store import Store
 from ...remote.host import Command, Host
-from . import expired_ca
+from . import expired_ca, from_nodes
+from .from_nodes import NAMES, Files
 from .restore import signing_key_file, staging_store, swap_in
 
 UNKNOWN_CERTIFICATES = (

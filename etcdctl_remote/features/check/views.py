@@ -8,12 +8,12 @@ from dataclasses import dataclass, replace
 from ...console.terminal.clean import one_line
 from ...console.terminal.commands import Commands
 from ...console.terminal.style import Paint
-from ...observed.connectivity.client_port import Api
 from ...observed.connectivity.tls_rules import name_cas, quote_subject
 from ...observed.diagnosis.finding import Layer
 from ...observed.host.findings import Finding, Grade, document
 from ...values.quantities import join_words
 from ..applications.check_host import HostReport
+from ..applications.client_port import Api
 from ..applications.members import MemberDemands
 from ..applications.needs import ClientNeeds
 from ..status.views.findings import Blocks, blocks_of, findings_document, labelled_lines

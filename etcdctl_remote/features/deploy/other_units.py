@@ -50,7 +50,7 @@ def find_others(session: Session, nodes: Collection[str]) -> list[OtherEtcd]:
 
 def read_others(host: Host) -> list[OtherEtcd]:
     from ...engine.installation.discovery.files import read_settings  # noqa: PLC0415 (only after a refusal)
-    from ...engine.installation.discovery.locate import search  # noqa: PLC0415
+    from ...engine.installation.discovery.search import search  # noqa: PLC0415
 
     scan = search(host)
     idle = {service.name for service in scan.services if service.is_idle}

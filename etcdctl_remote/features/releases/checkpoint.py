@@ -17,9 +17,9 @@ from ...engine.session.session import ConfirmedSession
 from ...errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable, mark_unchanged
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
-from ...plan.version_conditions import agreed_on
 from .release_change import RERUN, ReleaseChange, require_newest_etcdctl
 from .steps.release import AwaitSnapshot, CancelDowngrade, EnableDowngrade
+from .version_conditions import agreed_on
 
 
 def check_if_needed(release: Version, running: Collection[Version]) -> bool:

@@ -26,11 +26,11 @@ from ...engine.rollout.rolling import plan_rolling
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...observed.state import ClusterState
-from ...plan import conditions, version_conditions
+from ...plan import conditions
 from ...plan.permit import risks
 from ...plan.step import LossNote, Plan, Stage
 from ..clients import endpoint_change
-from . import release_change, upgrade_path
+from . import release_change, upgrade_path, version_conditions
 from .auth_check import refuse_status_denied
 from .first_backup import prepare_backup
 from .inventory_version import record_version, refuse_unfit_inventory

@@ -29,12 +29,14 @@ from ...engine.rollout.verify import paths_to_observe
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed, Interrupted, Problem
+from ...observed.diagnosis.mixed_versions import downgrade_target
 from ...observed.host.unit_state import UnitState
 from ...observed.state import ClusterState, HostState
-from ...plan import conditions, version_conditions
+from ...plan import conditions
 from ...plan.permit import limit_risks, risks
 from ...plan.reconcile import files
 from ...plan.step import Plan
+from . import version_conditions
 from .release_change import RERUN, ReleaseChange, installed_versions, replaceable
 
 
@@ -114,7 +116,7 @@ def _find_failing_member(change: ReleaseChange, state: ClusterState, target: Ver
         host = state.hosts[node]
         stopped_cleanly = (host.unit.active, host.unit.result) == ("inactive", "success")
         failed = not (host.unit.running or stopped_cleanly)
-        downgrading = target <= version or version_conditions.downgrade_target(state)  # this run, or etcd
+        downgrading = target <= version or downgrade_target(state)  # this run, or etcd
         if failed and old != version and str(old) in host.releases:
             way_back = Fallback(version, old, change.spec(old, state, node))
             if old < version or downgrading or _is_half_written(state, way_back):

@@ -22,9 +22,10 @@ from ...engine.rollout.trials.new_settings import trial_starts
 from ...engine.session.session import Session
 from ...errors import Failed, Refused, mark_unchanged
 from ...observed import rows
+from ...observed.diagnosis.mixed_versions import downgrade_target
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
-from ...plan import conditions, version_conditions
+from ...plan import conditions
 from ...plan.quorum_gate import Risk
 from ...plan.step import Plan, Stage, Step
 from ..compare.refusals import refuse_different
@@ -140,7 +141,7 @@ def replaceable(cluster: ClusterSpec, state: ClusterState) -> bool:
     installed = installed_versions(cluster, state).values()
     below_inventory = any(version.minor < cluster.version.minor for version in installed)
     others_are_quorum = state.has_quorum and len(cluster.nodes) > 2
-    return others_are_quorum and not (below_inventory or version_conditions.downgrade_target(state))
+    return others_are_quorum and not (below_inventory or downgrade_target(state))
 
 
 def installed_versions(cluster: ClusterSpec, state: ClusterState) -> dict[str, Version]:

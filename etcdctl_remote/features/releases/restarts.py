@@ -13,11 +13,13 @@ from ...engine.rollout.stability import look_again
 from ...engine.rollout.verify import refuse_stalled, verify_converged
 from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed, Interrupted, Locked, Problem, Refused, TimedOut, Unreachable, UsageError
+from ...observed.diagnosis.mixed_versions import downgrade_target
 from ...observed.state import ClusterState
-from ...plan import conditions, version_conditions
+from ...plan import conditions
 from ...plan.permit import limit_risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import RestartEtcd
+from . import version_conditions
 from .put_back import fallback, put_back
 from .release_change import (
     RERUN,
@@ -115,17 +117,17 @@ def add_versions_to_errors(session: Session, cluster: ClusterSpec, before: Clust
             raise problem from None
         releases_before = _releases(cluster, before)
         releases_now = _releases(cluster, state)
-        downgrade_target = version_conditions.downgrade_target(state)
+        target = downgrade_target(state)
         same_releases = all(releases_before[name] == releases_now[name] for name in releases_now)
-        if same_releases and downgrade_target == version_conditions.downgrade_target(before):
+        if same_releases and target == downgrade_target(before):
             raise
         error_class = Unreachable if isinstance(problem, Unreachable) else Failed
         # A refusal says that nothing was changed. That is true only of the refused step, so those words are dropped.
         refused = isinstance(problem, Refused | UsageError)
         message = f"a later step was refused ({problem.what})" if refused else problem.what
         message += f"; current state: {_by_release(installed_versions(cluster, state), state.unreachable)}"
-        if downgrade_target:
-            message += f", and a downgrade to {downgrade_target} is in progress"
+        if target:
+            message += f", and a downgrade to {target} is in progress"
         raise error_class(message, problem.with_rerun(RERUN), problem.hosts, rerun=True) from problem
 
 

@@ -33,13 +33,12 @@ from ...engine.session.session import ConfirmedSession, Session, require_address
 from ...errors import Failed, Refused
 from ...observed.data.v2_store import leaving_v2
 from ...observed.state import ClusterState
-from ...plan import version_conditions
 from ...plan.permit import risks
 from ...plan.step import Plan, Stage
 from ...values.dangers import Circumstance, Danger
 from ..patroni import patroni
 from ..patroni.record import paused_by_us
-from . import checkpoint, leave_v2, release_change, upgrade_path, v2_usage
+from . import checkpoint, leave_v2, release_change, upgrade_path, v2_usage, version_conditions
 from .auth_check import check_clients, refuse_status_denied
 from .first_backup import prepare_backup
 from .inventory_version import record_version, refuse_unfit_inventory

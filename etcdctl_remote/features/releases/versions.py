@@ -15,7 +15,7 @@ from ...engine.rollout.checks.safety import refuse_unreachable
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.session.session import Session
 from ...errors import Refused
-from ...observed.diagnosis.status_advice import advise_one_version, downgrade_notes
+from ...observed.diagnosis.mixed_versions import advise_one_version, downgrade_notes
 from ...observed.state import ClusterState
 from ...values.codes import Coded, with_code
 from . import upgrade_path

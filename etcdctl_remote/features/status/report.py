@@ -10,14 +10,15 @@ from ...desired.inventory.model import ClusterSpec
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.faults import Fault, diagnose, member_of_row
 from ...observed.diagnosis.finding import StatusFinding
+from ...observed.diagnosis.mixed_versions import version_key
 from ...observed.diagnosis.split import describe_split
 from ...observed.diagnosis.start_obstacles import fails_to_start
-from ...observed.diagnosis.status_advice import advise, version_key
 from ...observed.health import StatusRow
 from ...observed.member.member_state import CORRUPT
 from ...observed.rows import alarms_by_member, outside_code, rows
 from ...observed.state import ClusterState, quorum
 from ...values.codes import Coded
+from .status_advice import advise
 
 if TYPE_CHECKING:
     from ...observed.host.change_record import Record

@@ -15,8 +15,7 @@ from ...desired.host.build_host_spec import generation
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
 from ...pki import crl, reading
-from ...pki.from_nodes import BUNDLES
-from ...pki.generation import Generation
+from ...pki.generation import BUNDLES, Generation
 from ...pki.history import AUTHORITIES, NODES, REVOCATIONS, SECRETS
 from ...pki.inspect import Leaf, read_leaf
 from ...pki.profiles import Kind

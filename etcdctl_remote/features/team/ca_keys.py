@@ -7,8 +7,7 @@ from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
 from ...errors import Refused
 from ...observed.host.change_record import Record
-from ...pki.from_nodes import BUNDLES
-from ...pki.generation import Generation
+from ...pki.generation import BUNDLES, Generation
 from ...plan.step import Plan
 from ...values.codes import Coded
 from . import by_certificates

@@ -11,7 +11,7 @@ from ...engine.session.task_policy import TaskPolicy
 from ...pki import chain, history
 from ...pki.authority import plain_name
 from ...pki.clients.issued import read_register
-from ...pki.from_nodes import BUNDLES
+from ...pki.generation import BUNDLES
 from ...plan.step import Plan
 from ...values.dangers import Danger, Purpose
 from . import by_certificates, inventory_check, store_check

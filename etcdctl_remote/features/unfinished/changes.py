@@ -14,9 +14,9 @@ from ...engine.rollout.checks.identity import ADOPTION_ADVICE, describe_adoption
 from ...engine.rollout.restore_state import RestoreNote
 from ...engine.rollout.traces import versions_on_hosts
 from ...engine.session.session import Session
+from ...observed.diagnosis.mixed_versions import advise_one_version, downgrade_notes
 from ...observed.diagnosis.other_clusters import describe_other_data
 from ...observed.diagnosis.remedies import Remedy, wording_of
-from ...observed.diagnosis.status_advice import advise_one_version, downgrade_notes
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState
 from ...values.codes import Coded, with_code

@@ -1,6 +1,6 @@
 """Why a member is unhealthy or would not start, and what helps.
 
-Start with `member_cause.py`, or `status_advice.py` for `status`.
+Start with `member_cause.py`.
 
 Each rule yields a `StatusFinding`. `select` drops what is dangerous or only a consequence, and never what concerns the
 data.

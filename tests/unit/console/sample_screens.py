@@ -12,11 +12,11 @@ from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
-from etcdctl_remote.engine.installation.discovery.locate import Located
 from etcdctl_remote.features.adoption import views as adoption
 from etcdctl_remote.features.adoption.write_inventory import FoundCluster
 from etcdctl_remote.features.attach import views as attached
 from etcdctl_remote.features.attach.attach import AttachResult
+from etcdctl_remote.features.attach.installation.locate import Located
 from etcdctl_remote.features.backups.list import Listings, StoreListing
 from etcdctl_remote.features.backups.schedule import ScheduleReport
 from etcdctl_remote.features.backups.stored.listing import Listing

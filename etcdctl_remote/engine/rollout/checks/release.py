@@ -7,9 +7,8 @@ from collections.abc import Collection
 from ....desired.etcd import versions
 from ....desired.inventory.model import ClusterSpec, Version
 from ....desired.layout import Layout
-from ....observed.diagnosis.status_advice import advise_one_version
+from ....observed.diagnosis.mixed_versions import advise_one_version, downgrade_target, line_of
 from ....observed.state import ClusterState, Data, HostState
-from ....plan import version_conditions
 from ....values.codes import reports
 from ..desired_state import DesiredState
 
@@ -83,7 +82,7 @@ def is_installed(version: Version, state: ClusterState) -> bool:
 
 def _accepted_versions(cluster: ClusterSpec, state: ClusterState, names: Collection[str]) -> list[Version]:
     """List the other members' versions within the oldest minor version; none during a downgrade, when no member can join."""
-    if version_conditions.downgrade_target(state):
+    if downgrade_target(state):
         return []
     in_use = _versions_of_others(cluster, state, names)  # sorted, the oldest first
     return [version for version in in_use if version.minor_version == in_use[0].minor_version]
@@ -100,7 +99,7 @@ def during_downgrade(names: Collection[str], desired: DesiredState, state: Clust
 
     etcd would reject it, also with the older version, but only after a replacement has removed the old member.
     """
-    line = version_conditions.line_of(version_conditions.downgrade_target(state))  # a minor version
+    line = line_of(downgrade_target(state))  # a minor version
     if not line:
         return {}
     version = desired.cluster.version

@@ -13,7 +13,6 @@ from ssl import PROTOCOL_TLS_CLIENT, SSLContext
 
 from ....desired.inventory.model import AttachSpec
 from ....engine.installation.discovery.found import FoundEtcd
-from ....engine.installation.discovery.locate import Located
 from ....errors import Failed
 from ....observed.certificates import tls
 from ....observed.certificates.pem_files import CertificateFile, read_ca_file, read_certificate_file, read_key
@@ -25,6 +24,7 @@ from ....pki.authority import Credential
 from ....pki.inspect import Leaf, is_ca
 from ....remote.host import Host
 from ....values.secret import Secret
+from .locate import Located
 
 _CLIENT_FILE_STEMS = ("healthcheck-client", "server-client")
 """The client certificates that kubeadm, and k3s and RKE2, put beside the CA."""

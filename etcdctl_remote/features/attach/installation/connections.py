@@ -12,8 +12,6 @@ from dataclasses import dataclass
 from ssl import SSLContext
 
 from ....desired.inventory.model import ClusterSpec
-from ....engine.installation.discovery.listeners import metrics_endpoint_of
-from ....engine.installation.discovery.locate import Located
 from ....engine.session.observer import MetricsListener
 from ....etcd.api.gateway import ERRORS, WAIT, Gateway, MemberApi, Token, close_on_failure
 from ....etcd.api.grpc import Grpc
@@ -24,6 +22,8 @@ from ....observed.member.answers import TIMEOUT, MemberConnections
 from ....remote.host import Host
 from ....values.secret import Login
 from .access import Access, borrow, borrow_peer_context
+from .listeners import metrics_endpoint_of
+from .locate import Located
 
 
 @dataclass(frozen=True)

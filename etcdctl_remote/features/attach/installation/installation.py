@@ -7,7 +7,6 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Self, cast
 
-from ....engine.installation.discovery.locate import Located
 from ....engine.installation.interface import Installation, MemberSettings
 from ....engine.releases.acquire import Archive
 from ....engine.rollout import apply
@@ -26,6 +25,7 @@ from ....remote.runners import API_SERVER, StaticPod, Unit
 from ....values import untrusted
 from ..steps.api_server import StartApiServer, StopApiServer
 from . import member_update, next_start, record, stop_checks
+from .locate import Located
 from .observer import AttachedObserver
 from .owners_only import refuse_owners_restart, refuse_owners_restore
 from .record import RestoreRun, Restores

@@ -11,7 +11,6 @@ from datetime import UTC, datetime
 import yaml
 
 from ....engine.installation.discovery.found import FoundEtcd
-from ....engine.installation.discovery.locate import Located
 from ....observed.basis import Basis
 from ....observed.certificates.on_node import OwnersCertificate
 from ....observed.diagnosis.next_start import Obstacle
@@ -19,6 +18,7 @@ from ....observed.diagnosis.overrides import FORBIDDEN_FLAGS
 from ....observed.host.owners_files import read_files
 from ....plan.steps.next_start import TryNextStart
 from ....remote.host import Host
+from .locate import Located
 
 _FORCE = "force-new-cluster"
 

@@ -14,7 +14,6 @@ from .... import scripts
 from ....desired.inventory.model import ClusterSpec, MemberPlace, Version
 from ....desired.layout import Layout
 from ....engine.installation.discovery.found import FoundEtcd
-from ....engine.installation.discovery.locate import Located, locate
 from ....engine.session.observer import MetricsListener, Observer, Placement
 from ....errors import NotOurs, Problem, TimedOut, error_text, message_without_host
 from ....etcd.api.gateway import ERRORS, Closing, MemberApi
@@ -43,6 +42,7 @@ from ....remote.runners import StaticPod, Unit
 from .certificates import MEMBER_FILES, read_certificates, read_other_clients, with_proven_files
 from .connections import AttachedConnections, AttachedMember, with_access
 from .first_identity import KeepsFirstIdentity, first_identity
+from .locate import Located, locate
 from .new_address import AddressCheck
 from .next_start import bad_certificates, overrides
 from .owners_only import owners_only

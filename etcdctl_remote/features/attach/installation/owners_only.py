@@ -6,11 +6,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from ....engine.installation.discovery.found import FoundEtcd
-from ....engine.installation.discovery.locate import Located
 from ....engine.installation.discovery.platforms import WITH_ETCDUTL
 from ....errors import Refused, mark_unchanged
 from ....remote.runners import Stoppable
 from ....values.codes import Coded
+from .locate import Located
 
 _NO_VOLUME = "its data is in no volume that the host can reach, so it may be lost with its container"
 _GIVE_VOLUME = "run `backup` while it runs, create it again with a volume, and run `restore --from latest`"

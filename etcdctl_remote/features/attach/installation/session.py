@@ -10,7 +10,6 @@ from functools import partial
 from ....desired.inventory import editing
 from ....desired.inventory.model import ClusterSpec, NodeSpec
 from ....desired.layout import Layout
-from ....engine.installation.discovery.locate import Located, locate
 from ....engine.installation.discovery.root_password import LOST_PASSWORD, root_login
 from ....engine.session.session import Session
 from ....errors import NotOurs, Problem, UsageError, gather
@@ -25,6 +24,7 @@ from ....remote.host import Host
 from ....values.codes import Coded
 from .connections import AttachedConnections, AttachedMember, with_access
 from .first_identity import KeepsFirstIdentity, examine_identity
+from .locate import Located, locate
 from .observer import AttachedObserver, OtherCluster, Outsider, read_host
 from .owners_only import refuse_shared_hosts, volume_warning
 from .record import RestoreRun, read_restores

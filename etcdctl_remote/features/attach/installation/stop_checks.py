@@ -7,7 +7,6 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from .... import scripts
 from ....engine.installation.discovery.found import FoundEtcd
-from ....engine.installation.discovery.locate import Located
 from ....engine.installation.interface import MemberSettings
 from ....errors import NotOurs, Problem, Refused, Unreachable, gather, mark_unchanged
 from ....observed.connectivity.setup import Port, makes_own_certificate
@@ -17,6 +16,7 @@ from ....observed.state import Data, HostState
 from ....remote.host import Command, Host
 from ....remote.runners import API_SERVER, KUBEADM_ETCD, StaticPod, Unit
 from ....values import untrusted
+from .locate import Located
 from .next_start import bad_certificates
 from .observer import AttachedObserver
 

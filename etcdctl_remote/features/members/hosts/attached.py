@@ -24,7 +24,6 @@ from ....desired.inventory.value_checks import is_local
 from ....desired.layout import Layout
 from ....engine.confirmation import refuse_unfinishable
 from ....engine.installation.discovery import config
-from ....engine.installation.discovery.locate import Located
 from ....engine.rollout import membership
 from ....engine.rollout.observe_members import observe_members
 from ....engine.rollout.restart_member import require_runner
@@ -50,6 +49,7 @@ from ....values.dangers import Circumstance, Danger
 from ....values.quantities import size
 from ...attach.installation import member_update, stop_checks
 from ...attach.installation.installation import AttachedInstallation
+from ...attach.installation.locate import Located
 from ...attach.installation.rejoin_by_hand import RejoinByHand
 from ...attach.steps.api_server import SECONDS, StartApiServer, StopApiServer
 from ...attach.steps.first_start import ReceiveData, UseReceivedData

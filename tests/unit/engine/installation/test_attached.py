@@ -17,9 +17,9 @@ import pytest
 
 from etcdctl_remote.desired.inventory import editing, reader
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
-from etcdctl_remote.engine.installation.discovery.locate import Located
 from etcdctl_remote.engine.installation.discovery.platforms import BY_UNIT
 from etcdctl_remote.errors import Refused
+from etcdctl_remote.features.attach.installation.locate import Located
 from etcdctl_remote.features.attach.installation.owners_only import refuse_owners_restore
 from etcdctl_remote.features.attach.installation.record import RestoreRun, Restores, read_restores, write_step
 from etcdctl_remote.features.attach.installation.session import connect_members

@@ -9,11 +9,11 @@ import traceback
 import pytest
 
 from etcdctl_remote.features.applications import api_server, patroni
+from etcdctl_remote.features.applications.client_port import Api
 from etcdctl_remote.features.applications.files import ApplicationFiles
 from etcdctl_remote.features.applications.programs import FileView, FoundProgram, ProgramState
 from etcdctl_remote.features.applications.settings import BadSettings, NotJudged
 from etcdctl_remote.features.applications.tls_files import read_tls_files
-from etcdctl_remote.observed.connectivity.client_port import Api
 from etcdctl_remote.observed.host.owners_files import Reader
 from etcdctl_remote.values import untrusted
 from tests.matrix.mistakes.certificates import Certificate, key_pem, new_key

@@ -12,6 +12,7 @@ from datetime import UTC, datetime
 import pytest
 from cryptography import x509
 
+from etcdctl_remote.features.applications.client_port import Api, ApiAnswer, ApiState, ClientPort
 from etcdctl_remote.features.applications.endpoints import ApplicationHost
 from etcdctl_remote.features.applications.members import MemberDemands
 from etcdctl_remote.features.applications.rules import ApplicationAccess, ReachedMember
@@ -19,7 +20,6 @@ from etcdctl_remote.features.applications.settings import EtcdSettings, Setting
 from etcdctl_remote.features.applications.tls_files import ClientTlsFiles
 from etcdctl_remote.observed.certificates.pem_files import parse_bundle
 from etcdctl_remote.observed.connectivity.attempt import Reach, Reply
-from etcdctl_remote.observed.connectivity.client_port import Api, ApiAnswer, ApiState, ClientPort
 from etcdctl_remote.observed.connectivity.host_facts import HostFacts
 from etcdctl_remote.observed.connectivity.setup import MemberSetup, Url
 from etcdctl_remote.remote.fleet import Fleet

@@ -16,11 +16,11 @@ import pytest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import AttachSpec
 from etcdctl_remote.engine.installation.discovery.found import FoundEtcd
-from etcdctl_remote.engine.installation.discovery.locate import Located
 from etcdctl_remote.engine.session.task_policy import TaskPolicy
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import BadInventory, Refused
 from etcdctl_remote.features.attach.installation.access import borrow
+from etcdctl_remote.features.attach.installation.locate import Located
 from etcdctl_remote.features.upkeep.defrag_steps import refuse_beyond_probe
 from etcdctl_remote.features.upkeep.steps.upkeep import Defragment
 from etcdctl_remote.observed.host.unit_state import UnitConfig

@@ -21,14 +21,14 @@ import pytest
 
 from etcdctl_remote.engine.rollout.lost_certificates import was_deployed
 from etcdctl_remote.errors import CommandFailed, Failed, Refused
-from etcdctl_remote.features.certificates import from_hosts
+from etcdctl_remote.features.certificates import from_hosts, from_nodes
+from etcdctl_remote.features.certificates.from_nodes import NAMES, Files
 from etcdctl_remote.features.certificates.issue import issue
-from etcdctl_remote.pki import from_nodes, rotation
+from etcdctl_remote.pki import rotation
 from etcdctl_remote.pki.authority import Authority
 from etcdctl_remote.pki.clients.applications import IssueOptions
 from etcdctl_remote.pki.crl import Revoked, revoke
 from etcdctl_remote.pki.csr import new_credential
-from etcdctl_remote.pki.from_nodes import NAMES, Files
 from etcdctl_remote.pki.generation import State
 from etcdctl_remote.pki.profiles import Kind, node_profiles
 from etcdctl_remote.pki.store import Store

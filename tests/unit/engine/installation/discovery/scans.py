@@ -10,7 +10,7 @@ from types import SimpleNamespace
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.engine.installation.discovery.candidates import HostScan
-from etcdctl_remote.engine.installation.discovery.locate import locate
+from etcdctl_remote.features.attach.installation.locate import locate
 
 ETCD_PID = 7
 

@@ -12,8 +12,8 @@ import pytest
 import yaml
 
 from etcdctl_remote.engine.installation.discovery.candidates import OPENSHIFT_MANIFEST
-from etcdctl_remote.engine.installation.discovery.listeners import endpoint_of, metrics_endpoint_of
 from etcdctl_remote.errors import Failed, Refused
+from etcdctl_remote.features.attach.installation.listeners import endpoint_of, metrics_endpoint_of
 from etcdctl_remote.features.attach.installation.next_start import overrides
 from etcdctl_remote.remote.runners import KUBEADM_MANIFEST, Container, MissingRunner, StaticPod, Unit
 

@@ -8,16 +8,16 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
+from ....engine.installation.discovery.candidates import UNREADABLE, HostScan
+from ....engine.installation.discovery.found import FoundEtcd
+from ....engine.installation.discovery.platforms import KnownPlatform
+from ....engine.installation.discovery.pods import read_pod
+from ....engine.installation.discovery.processes import EtcdProcess
+from ....engine.installation.discovery.services import FoundService
 from ....observed.host.owners_files import ROOT, read_files
 from ....remote.host import Host
 from ....remote.runners import Runner, StaticPod, Unit
 from ....values import untrusted
-from .candidates import UNREADABLE, HostScan
-from .found import FoundEtcd
-from .platforms import KnownPlatform
-from .pods import read_pod
-from .processes import EtcdProcess
-from .services import FoundService
 
 _DATA_DIR = re.compile(r"""^\s*"?data-dir"?: *["']?(/[^"'\s]*)""", re.M)
 """The key in a config file of k3s or RKE2, which is YAML or JSON."""

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection
 
-from ..observed.state import ClusterState
-from .step import Gate
+from ...observed.diagnosis.mixed_versions import line_of
+from ...observed.state import ClusterState
+from ...plan.step import Gate
 
 
 def agreed_on(line: str, nodes: Collection[str]) -> Gate:
@@ -48,20 +49,10 @@ def no_downgrade(state: ClusterState) -> str | None:
     return "; ".join(reasons) or None
 
 
-def downgrade_target(state: ClusterState) -> str:
-    """Return the target of the downgrade that any member reports; empty if there is none."""
-    return max((endpoint.downgrade for endpoint in state.endpoints.values()), default="")
-
-
 def reported_cluster_version(state: ClusterState, node: str) -> str:
     """Return the cluster version that a node reported on its port; empty if it reported none."""
     host = state.hosts.get(node)
     return host.wire.cluster_version if host and host.wire else ""
-
-
-def line_of(version: str) -> str:
-    """Return the minor version, `3.6` for 3.6.14."""
-    return version.rpartition(".")[0]
 
 
 def _storage(state: ClusterState, node: str) -> str:

@@ -12,20 +12,19 @@ from dataclasses import replace
 
 from cryptography import x509
 
-from ..desired.inventory.model import ClusterSpec
-from ..desired.layout import Layout
-from ..errors import Failed
-from ..values.secret import Secret
-from . import chain, crl, external_roots, shared_secrets
-from .authority import Authority, Credential, plain_name
-from .crl import Port, Revocations, Revoked
-from .generation import Authorities, Generation, Slot
-from .inspect import Leaf, read_leaf
-from .profiles import Kind
+from ...desired.inventory.model import ClusterSpec
+from ...desired.layout import Layout
+from ...errors import Failed
+from ...pki import chain, crl, external_roots, shared_secrets
+from ...pki.authority import Authority, Credential, plain_name
+from ...pki.crl import Port, Revocations, Revoked
+from ...pki.generation import BUNDLES, Authorities, Generation, Slot
+from ...pki.inspect import Leaf, read_leaf
+from ...pki.profiles import Kind
+from ...values.secret import Secret
 
 Files = Mapping[str, bytes]
 """The files in a node's certificate folder, by name."""
-BUNDLES = ("ca.crt", "peer-ca.crt")
 """The CAs that a node trusts for clients and for peers."""
 NAMES = (
     *BUNDLES,

@@ -10,21 +10,18 @@ from dataclasses import dataclass, replace
 from pathlib import PurePosixPath
 from urllib.parse import SplitResult, urlsplit
 
-from .... import scripts
 from ....desired.inventory.model import ClusterSpec, MemberPlace
-from ....desired.layout import Layout
+from ....engine.installation.discovery.candidates import HostScan
+from ....engine.installation.discovery.files import read_settings
+from ....engine.installation.discovery.found import FoundEtcd
+from ....engine.installation.discovery.search import search
 from ....errors import Failed, NotOurs, Problem, Refused
-from ....remote.host import Command, Host
+from ....remote.host import Host
 from ....remote.runners import MissingRunner
 from ....values import untrusted
-from .candidates import OPENSHIFT_MANIFEST, HostScan
 from .choose import choose, fellow_members, rival_units
-from .files import read_settings
-from .found import FoundEtcd
 from .listeners import endpoint_of
 from .on_platforms import find_on_platforms
-from .platforms import BY_UNIT
-from .pods import MANIFESTS
 
 
 @dataclass(frozen=True)
@@ -46,12 +43,6 @@ class Located:
     def with_data_in(self, folder: str) -> Located:
         """Return the member as if this folder in its data directory held its data."""
         return replace(self, etcd=replace(self.etcd, flags={"data-dir": f"{self.data}/{folder}"}))
-
-
-def search(host: Host, unit: str = "") -> HostScan:
-    """Have a host describe everything that may be an etcd, and also the named `unit`."""
-    words = (Layout.UNITS, " ".join((*BY_UNIT, unit)), *MANIFESTS, OPENSHIFT_MANIFEST)
-    return HostScan(host.run(Command(scripts.load("attach/find"), words, "look for etcd", writes=False)).text)
 
 
 def locate(cluster: ClusterSpec, host: Host) -> Located:

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from urllib.parse import SplitResult, urlsplit
 
 from ....desired.inventory.model import url
+from ....engine.installation.discovery.found import FoundEtcd
 from ....values import untrusted
-from .found import FoundEtcd
 
 _LOOPBACK = {"0.0.0.0": "127.0.0.1", "localhost": "127.0.0.1", "::": "::1"}  # noqa: S104 (recognised, not bound)
 

@@ -12,13 +12,13 @@ from ...etcd.api.gateway import ERRORS, STATUS, Denied, Disabled, Gateway
 from ...etcd.api.grpc import Grpc
 from ...etcd.api.responses import DIAL_SECONDS
 from ...local.background import start_in_background
+from ...observed.certificates.tls import HTTP1, HTTP2, unverified_context
+from ...observed.clients.accounts import auth_is_on
+from ...observed.connectivity.attempt import Reach, Reply, connect, open_tunnel
+from ...observed.connectivity.setup import Port, Url
 from ...pki.authority import Credential
 from ...remote.host import Host, Tunnel
 from ...values import untrusted
-from ..certificates.tls import HTTP1, HTTP2, unverified_context
-from ..clients.accounts import auth_is_on
-from .attempt import Reach, Reply, connect, open_tunnel
-from .setup import Port, Url
 
 
 class Api(StrEnum):

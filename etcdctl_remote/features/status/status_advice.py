@@ -7,22 +7,23 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from ...desired.etcd.versions import newest
 from ...desired.inventory.abilities import allows, has_store, is_managed
 from ...desired.inventory.model import ClusterSpec, Version
+from ...observed.basis import Basis
+from ...observed.data.quota import NEARLY_FULL_SHARE, advise_raising, running_quota
+from ...observed.data.v2_store import leaving_v2
+from ...observed.diagnosis import data_loss
+from ...observed.diagnosis.faults import Diagnosis, Fault, diagnose
+from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings
+from ...observed.diagnosis.mixed_versions import advise_one_version, downgrade_notes, version_key
+from ...observed.diagnosis.new_address import outdated_peer_urls
+from ...observed.diagnosis.other_clusters import advise_other_clusters, several_clusters
+from ...observed.diagnosis.split import describe_split
+from ...observed.diagnosis.start_obstacles import obstacles
+from ...observed.health import StatusRow
+from ...observed.member import auth
+from ...observed.member.alarms import NOSPACE, active_alarms
+from ...observed.state import ClusterState, quorum
 from ...values.codes import Coded, with_code
 from ...values.quantities import size
-from ..basis import Basis
-from ..data.quota import NEARLY_FULL_SHARE, advise_raising, running_quota
-from ..data.v2_store import leaving_v2
-from ..health import StatusRow
-from ..member import auth
-from ..member.alarms import NOSPACE, active_alarms
-from ..state import ClusterState, quorum
-from . import data_loss
-from .faults import Diagnosis, Fault, diagnose
-from .finding import Layer, StatusFinding, seen_findings
-from .new_address import outdated_peer_urls
-from .other_clusters import advise_other_clusters, several_clusters
-from .split import describe_split
-from .start_obstacles import obstacles
 
 MAX_LAG = 1000
 """How many raft entries a member must be behind to be reported. A cluster under load is always a few hundred
@@ -209,29 +210,6 @@ def _advise_mixed_versions(cluster: ClusterSpec, state: ClusterState) -> Iterato
         yield f"mixed versions: {listing}. The cluster runs as the lowest version until all members match{fix}"
 
 
-def advise_one_version(running: Collection[Version], desired: Version) -> str:
-    """Name both `upgrade` and `downgrade`: we cannot see which of the two was interrupted and left the versions mixed."""
-    low = min(running)
-    high = max(running)
-    downgrade_target = low if low.minor_version == high.minor_version else low.minor_version
-    return f"`upgrade --to {max(high, desired)}` (or `downgrade --to {downgrade_target}`) brings all members to one version"
-
-
-def downgrade_notes(state: ClusterState) -> Iterator[str]:
-    """Report a downgrade in progress. An upgrade to 3.7 also starts one to 3.5, to make members write a snapshot."""
-    endpoints = state.endpoints.values()
-    for target in sorted({endpoint.downgrade for endpoint in endpoints} - {""}):
-        minor = target.rpartition(".")[0]  # 3.5 of 3.5.0
-        newest = max((endpoint.version for endpoint in endpoints), key=version_key)
-        begun = any(endpoint.version.startswith(f"{minor}.") for endpoint in endpoints)
-        may_be_upgrade = minor == "3.5" and not begun
-        other_origin = ", or was left over by an interrupted upgrade to 3.7" if may_be_upgrade else ""
-        yield (
-            f"a downgrade to {minor} is in progress{other_origin}: run `upgrade --to {newest}` to cancel it, or "
-            f"`downgrade --to {minor}` to continue it"
-        )
-
-
 def _nearly_full(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
     for node in cluster.nodes:
         host = state.hosts.get(node.name)
@@ -266,12 +244,3 @@ def _advise_renewal(rows: Sequence[StatusRow]) -> Iterator[str]:
             continue
         when = f"expires in {row.cert_days} days" if row.cert_days >= 0 else "has expired"
         yield f"{row.node}: a certificate {when}. Run `rotate-certs` to renew it"
-
-
-def version_key(version: str) -> tuple[int, ...]:
-    """Return a key that orders versions as numbers; 3.7.0-rc.1 counts as 3.7.0."""
-    try:
-        parsed = Version.parse_leading(version)
-    except ValueError:
-        return ()
-    return parsed.major, parsed.minor, parsed.patch

@@ -6,9 +6,9 @@ from collections.abc import Iterator, Sequence
 from urllib.parse import urlsplit
 
 from ....desired.inventory.model import ClusterSpec, MemberPlace
+from ....engine.installation.discovery.found import FoundEtcd
 from ....errors import Refused
 from ....remote.runners import StaticPod
-from .found import FoundEtcd
 from .listeners import endpoint_of
 
 
