@@ -32,3 +32,9 @@ def has_traces(cluster: ClusterSpec, state: ClusterState) -> bool:
         or len(set(versions_on_hosts(cluster, state).values())) > 1
         or downgrade_target(state)
     )
+
+
+def linked_releases(cluster: ClusterSpec, state: ClusterState) -> set[str]:
+    """Collect the releases that the hosts would start next."""
+    links = (host.paths.get(cluster.paths.etcd) for host in state.hosts.values())
+    return {Layout.release_of(link.target or "") for link in links if link} - {""}

@@ -23,6 +23,7 @@ from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout.apply import acquire_all_archives
 from ...engine.rollout.checks.release import is_installed
 from ...engine.rollout.rolling import plan_rolling
+from ...engine.rollout.traces import linked_releases
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...observed.state import ClusterState
@@ -55,6 +56,8 @@ def downgrade(session: Session, consent: Consent, newest: Version, *, exact: boo
     ran_before = {"inventory": cluster.version} if is_installed(cluster.version, state) else {}
     target = newest if exact else upgrade_path.downgrade_patch(ran_before | running, newest)
     if not upgrade_path.check_downgrade(running, newest):  # no member is left to downgrade
+        if linked_releases(cluster, state) - set(map(str, running.values())):  # left by a killed upgrade
+            return upgrade(session, consent, UpgradeRequest(target, older_patch=True))
         # A run may have been killed after the last restart, before it wrote the inventory.
         if cluster.version.minor_version != target.minor_version and not consent.dry_run:
             record_version(session, target)

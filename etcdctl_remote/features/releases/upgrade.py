@@ -28,6 +28,7 @@ from ...engine.rollout import membership
 from ...engine.rollout.apply import acquire_all_archives
 from ...engine.rollout.desired_state import as_deployed, runs_outdated
 from ...engine.rollout.rolling import plan_rolling
+from ...engine.rollout.traces import linked_releases
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...errors import Failed, Refused
@@ -74,8 +75,9 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
         )
     running = release_change.require_running_releases(cluster, state)
     releases = upgrade_path.find_upgrade_path(running, target, back=request.older_patch)
-    if not releases and _has_former_unit(change, state, target):
-        releases = (target,)  # restart once more, to give that host the right unit
+    other_links = linked_releases(cluster, state) - {str(target)}  # a killed run has left them
+    if not releases and (other_links or _has_former_unit(change, state, target)):
+        releases = (target,)  # once more, to give those hosts the right files
     refuse_unfit_inventory(cluster.source, releases)
     refuse_status_denied(session, state, releases)
 

@@ -12,9 +12,8 @@ from datetime import UTC, datetime
 
 from ...desired.inventory import reader
 from ...desired.inventory.model import ClusterSpec, NodeSpec
-from ...desired.layout import Layout
 from ...engine.rollout import pending_change
-from ...engine.rollout.traces import versions_on_hosts
+from ...engine.rollout.traces import linked_releases, versions_on_hosts
 from ...engine.session.session import Session
 from ...observed.host.change_record import Work
 from ...observed.member.matching import member_of
@@ -110,10 +109,8 @@ def _not_restarted(cluster: ClusterSpec, state: ClusterState, work: Work) -> Ite
 
 def _versions(cluster: ClusterSpec, state: ClusterState) -> set[str]:
     """Collect the versions that the inventory has, that members run, and that they would start next."""
-    links = (host.paths.get(cluster.paths.etcd) for host in state.hosts.values())
-    linked = (Layout.release_of(link.target or "") for link in links if link)
     running = map(str, versions_on_hosts(cluster, state).values())
-    return {str(cluster.version), *running, *filter(None, linked)}
+    return {str(cluster.version), *running, *linked_releases(cluster, state)}
 
 
 def _has_node_half_way(cluster: ClusterSpec, state: ClusterState, ending: Ending) -> bool:

@@ -112,6 +112,23 @@ def test_advice_ends_a_killed_change_while_a_host_is_away(name, host, tmp_path, 
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "back"),
+    [
+        ("downgrade", "upgrade --to 3.6.14"),
+        ("upgrade", "downgrade --to 3.5.33"),
+        ("upgrade", "downgrade --to 3.5"),
+    ],
+)
+def test_going_back_after_a_kill_leaves_no_link_to_the_other_version(name, back, tmp_path, monkeypatch):
+    change = prepare_change(name, tmp_path, monkeypatch)
+    terminal = change.terminal
+    terminal.return_to(first_moment(change.kill_points, "after n2: write /usr/local/bin/etcd"))
+    terminal.must(back)
+    terminal.must("plan")
+
+
+@pytest.mark.slow
 def test_a_member_that_is_lost_during_a_downgrade_is_removed_and_added_afterwards(tmp_path, monkeypatch):
     """During a downgrade, etcd accepts no new member of either version."""
     change = prepare_change("downgrade", tmp_path, monkeypatch)
