@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from ..desired.host.unit_template import with_edit_as_suspect
+from ..desired.inventory.abilities import is_managed
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Failed, Problem, TimedOut
 from ..observed.diagnosis.member_cause import find_cause
@@ -33,5 +35,7 @@ def explain(cluster: ClusterSpec, state: ClusterState, reason: str) -> Problem:
             reasons[name] = why_unhealthy(state, name) or "it is healthy"
     failed = any(host.unit.active == "failed" for host in state.hosts.values())
     hint = "; ".join(dict.fromkeys(fixes or fixes_from_logs)) or FIX
+    if is_managed(cluster):
+        hint = with_edit_as_suspect(hint)
     error_class = Failed if failed else TimedOut
     return error_class(reason, hint, dict(sorted(reasons.items())))

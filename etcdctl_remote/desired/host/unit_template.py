@@ -21,6 +21,13 @@ def is_edited() -> bool:
     return essence(render.unit_source()) != RELEASED
 
 
+def with_edit_as_suspect(fix: str) -> str:
+    """Extend the fix for a unit that fails, if the template is edited: nothing on the host points to that file."""
+    if not is_edited():
+        return fix
+    return f"{fix}. If the cause is your edit of {render.templates() / render.UNIT}, take it back and run `deploy`"
+
+
 def essence(text: str) -> str:
     """Hash the lines of a unit or of its template, without those that have no effect on etcd."""
     return hashlib.sha256("\n".join(_effective_lines(text)).encode()).hexdigest()
@@ -38,7 +45,8 @@ def refuse_unguarded(unit: str, paths: Layout, platform: Platform) -> None:
             raise UsageError(
                 f"{render.templates() / render.UNIT} would let a member start without its data, which can lose "
                 f"acknowledged writes: {section} lacks the line that begins with {start}",
-                "put that line back. Set your own options under `service` in the inventory",
+                "put that line back, or remove the empty value that clears it. "
+                "Set your own options under `service` in the inventory",
             )
 
 

@@ -8,6 +8,7 @@ from ...desired.etcd.release import arch_of
 from ...desired.host import build_host_spec, service
 from ...desired.host.build_host_spec import Membership, host_spec
 from ...desired.host.spec import Platform
+from ...desired.host.unit_template import with_edit_as_suspect
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...errors import CommandFailed, TimedOut
@@ -73,7 +74,7 @@ def _success_finding(node: str, systemd: int | None, output: Collection[str]) ->
 def _failure_finding(node: str, problem: CommandFailed | TimedOut) -> Finding:
     if isinstance(problem, CommandFailed) and problem.exit_status == units.BAD_UNIT:
         output = untrusted.line("; ".join(problem.stderr.strip().split("\n")))
-        return Finding(node, "unit", Grade.FAIL, f"{output} → {units.FIX}")
+        return Finding(node, "unit", Grade.FAIL, f"{output} → {with_edit_as_suspect(units.FIX)}")
     return Finding(node, "unit", Grade.WARN, f"cannot be verified: {problem.message}")
 
 

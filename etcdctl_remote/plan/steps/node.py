@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from ... import scripts
 from ...desired.host import service
 from ...desired.host.spec import DirSpec, FileSpec, LinkSpec
+from ...desired.host.unit_template import with_edit_as_suspect
 from ...desired.layout import Layout
 from ...errors import CommandFailed
 from ...remote import files, units
@@ -91,7 +92,8 @@ def write_units(host: Host, specs: Sequence[FileSpec], by: Command) -> None:
     try:
         files.write(host, files=specs, by=by)
     except CommandFailed as error:
-        raise error.with_hint(units.FIX if error.exit_status == units.BAD_UNIT else error.hint) from error
+        hint = with_edit_as_suspect(units.FIX) if error.exit_status == units.BAD_UNIT else error.hint
+        raise error.with_hint(hint) from error
 
 
 @dataclass(frozen=True)

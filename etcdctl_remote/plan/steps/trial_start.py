@@ -14,6 +14,7 @@ from dataclasses import dataclass, field, replace
 from ... import scripts
 from ...desired.host.render import escape_argument
 from ...desired.host.spec import DirSpec, FileSpec
+from ...desired.host.unit_template import with_edit_as_suspect
 from ...desired.layout import Layout
 from ...errors import CommandFailed, Refused
 from ...observed.diagnosis.log_reader import find_failure
@@ -29,6 +30,9 @@ UNIT = "etcdctl-remote-trial.service"
 CLIENTS = 81  # exit code of the script if etcd runs, but its handshake with clients fails
 MEMBERS = 82  # likewise with a new member
 OTHERS = 83  # likewise with the running members
+DEFAULT_FIX = (
+    "fix that under `settings` or `service` in the inventory, or on the host, then run the task again"
+)
 REASONS = {
     CLIENTS: "would start, but no client could use it",
     MEMBERS: "would start, but no member could connect",
@@ -162,8 +166,7 @@ class TrialStart:
             )
         return Refused(
             f"{self.host}: etcd {self.version} {why}: {main_error_line(error.stderr)}; {outcome}",
-            hint
-            or "fix that under `settings` or `service` in the inventory, or on the host, then run the task again",
+            hint or with_edit_as_suspect(DEFAULT_FIX),
         )
 
 

@@ -48,7 +48,13 @@ def test_a_sound_edit_restarts_every_member_and_a_bad_one_stops_at_the_first(lab
     failed = drive.run(lab3, "deploy", "-y", program=program_with(tmp_path / "bad", line))
     assert failed.code in (exit_codes.FAILED, exit_codes.REFUSED), failed
     assert "/usr/local/bin/missing" in failed.err
+    assert "etcd.service.j2" in failed.err
     assert len(hosts_with(lab3, line)) <= 1
+
+    failing = program_with(tmp_path / "failing", "ExecStartPre=/bin/false")
+    failed = drive.run(lab3, "deploy", "-y", program=failing)
+    assert (failed.code, "etcd.service.j2" in failed.err) == (exit_codes.FAILED, True), failed
+    assert "etcd.service.j2" in drive.must(lab3, "status", program=failing).out
 
     drive.deploy(lab3)
     drive.assert_converged(lab3)

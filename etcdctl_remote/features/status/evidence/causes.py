@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import posixpath
 
+from ....desired.host.unit_template import with_edit_as_suspect
 from ....observed.basis import Basis
 from ....observed.diagnosis.next_start import Obstacle
 from ....observed.diagnosis.remedies import Remedy, wording_on
 from ....observed.diagnosis.start_obstacles import fails_to_start
 from . import unit_options
-from .clues import concerned_options, is_ours, restricting_option
+from .clues import concerned_options, is_deployed, is_ours, restricting_option
 from .gather import HostEvidence
 from .unit_options import UnitOption
 
@@ -44,7 +45,7 @@ def _systemd_cannot_run_etcd(member: HostEvidence) -> tuple[str, str] | None:
         fix += f", or correct {' or '.join(f'{option.name} in {option.place}' for option in options)}"
     if member.unit.get("NeedDaemonReload") == "yes":
         fix = "check that the last edit of the unit mends what systemd names"
-    return "systemd cannot run etcd", fix
+    return "systemd cannot run etcd", with_edit_as_suspect(fix) if is_deployed(member) else fix
 
 
 def _wrong_type(member: HostEvidence) -> tuple[str, str] | None:
