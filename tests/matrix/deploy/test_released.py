@@ -45,7 +45,8 @@ def test_cluster_and_backups_of_a_released_version_still_work(
     compatibility.deploy_without_restart(lab3)
 
     drive.put(lab3.nodes[0], "before", "overwritten")
-    drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
+    unsigned = ("--allow", "unverified-backup") if former.version == "0.1.0" else ()
+    drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name, *unsigned)
     assert {drive.get(node, "before") for node in lab3.nodes} == {"kept"}
     drive.assert_converged(lab3)
 
