@@ -70,6 +70,11 @@ def confirm_and_execute(
         return Executed(cast(T, None))
 
 
+def check_reconnection(session: Session, plan: Plan, state: ClusterState, *, tell: bool = False) -> None:
+    """Only test that restarted members could reconnect. With `tell`, a test that passes is reported too."""
+    refuse_unreachable_peers(session, state, plan, dry_run=tell)
+
+
 def refuse_unfinishable(session: Session, plan: Plan, state: ClusterState) -> None:
     """Refuse a plan that is unsafe or would stop half-way, also one that the operator is to carry out by hand."""
     if refusal := unsafe_start(plan.steps, state):

@@ -164,7 +164,13 @@ class StaticPod(Stoppable):
 
     def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
         values = (str(lines), "follow" if follow else "")
-        command = _log_command("attach/pod_log", values, follow=follow)
+        command = Command(
+            scripts.load("attach/pod_log"),
+            values,
+            "read etcd's log",
+            writes=False,
+            timeout=WEEK if follow else 60,
+        )
         return _journal_entries(_whole_lines(host.lines(command)), since)
 
     def advise_start(self, node: str) -> str:
@@ -200,7 +206,13 @@ class Container(Stoppable):
 
     def log(self, host: Host, lines: int, *, follow: bool = False, since: int = 0) -> Iterator[str]:
         values = (str(lines), "follow" if follow else "", self.engine, self.name)
-        command = _log_command("attach/container_log", values, follow=follow)
+        command = Command(
+            scripts.load("attach/container_log"),
+            values,
+            "read etcd's log",
+            writes=False,
+            timeout=WEEK if follow else 60,
+        )
         return _journal_entries(host.lines(command), since)
 
     def advise_start(self, node: str) -> str:
@@ -311,11 +323,6 @@ def _whole_lines(lines: Iterable[str]) -> Iterator[str]:
             if mark != "P":
                 yield f"{stamp} {whole_line}"
                 whole_line = ""
-
-
-def _log_command(script: str, values: tuple[str, ...], *, follow: bool) -> Command:
-    timeout = WEEK if follow else 60
-    return Command(scripts.load(script), values, "read etcd's log", writes=False, timeout=timeout)
 
 
 def _journal_entries(lines: Iterable[str], since: int) -> Iterator[str]:

@@ -16,12 +16,11 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
-from ...engine.confirmation import confirm_and_execute, refuse_unfinishable
+from ...engine.confirmation import check_reconnection, confirm_and_execute, refuse_unfinishable
 from ...engine.rollout import apply, planner, switch_certificates
 from ...engine.rollout.checks.quorum_refusals import lost_quorum
 from ...engine.rollout.desired_state import DesiredState, as_paths
 from ...engine.rollout.plan_notes import ENCRYPTED_KEY_NOTE, with_signing_notes
-from ...engine.rollout.trials.peer_links import refuse_unreachable_peers
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...errors import Failed, Refused
@@ -122,7 +121,7 @@ def _obstacle_to_restarts(session: Session, planned: Plan, state: ClusterState) 
         return None
     try:
         refuse_unfinishable(session, planned, state)
-        refuse_unreachable_peers(session, state, planned)
+        check_reconnection(session, planned, state)
     except Refused as refusal:
         return refusal
     return None

@@ -15,12 +15,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 
-from ...engine.confirmation import confirm_and_execute
+from ...engine.confirmation import check_reconnection, confirm_and_execute
 from ...engine.preflight.packages import package_warnings
 from ...engine.rollout import apply, planner
 from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.plan_notes import open_metrics, with_signing_notes
-from ...engine.rollout.trials.peer_links import refuse_unreachable_peers
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...local.background import start_in_background
@@ -100,7 +99,7 @@ def _check_and_confirm(
 
         refuse_diverging_start(session, state, plan)
     if consent.only_differences:
-        refuse_unreachable_peers(session, state, plan, dry_run=True)
+        check_reconnection(session, plan, state, tell=True)
         return plan
     if not plan:
         # The run that started the cluster may have been killed before it recorded the cluster's ID.
