@@ -93,10 +93,12 @@ def describe_split(state: ClusterState) -> str:
     sides = [error for error in errors if code_of(error) == _SPLIT]
     if not sides:
         return ""
+    is_attached = any(host.installed and host.installed.connect for host in state.hosts.values())
+    stop = "stop etcd on all hosts" if is_attached else "run `stop`"
     return (
         f"the cluster is split: {'; '.join(sides)}. A member was restored on its own, or started without its data or "
         "with --force-new-cluster, or it keeps the identity of a first start before it was configured. "
-        "Delete no data. If a firewall keeps the sides apart, run `stop` before you open it, or one side can stop "
+        f"Delete no data. If a firewall keeps the sides apart, {stop} before you open it, or one side can stop "
         f"the other. {_advise_on_outsiders(state)}`recover --node NODE` gives all members the data of one, and saves "
         "the other sides as backups. If members were removed on purpose, delete them from the inventory instead"
     )

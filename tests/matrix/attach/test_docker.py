@@ -44,6 +44,7 @@ def test_a_unit_around_docker_run(host):
     containers.restart(host)
 
     # A restore is refused if the next start would use another volume.
+    attached.run(host, "backup")  # the one before has data that an undo has replaced
     execute(node, f"sed -i.old 's|-v keys:|-v /srv/other:|' {DOCKER_RUN.file}; systemctl daemon-reload")
     refused = attached.run(host, f"restore --from latest --confirm {host.name}", code=exit_codes.REFUSED)
     assert "another volume" in refused.err
@@ -67,7 +68,11 @@ def test_compose(host):
     assert containers.precious_value(host) == "later"  # the last value that `go_through_trouble` wrote
 
     execute(node, f"{COMPOSE.stop}; rm -r {COMPOSE.data}/member")
-    assert attached.follow_status(host) == "restore --from latest"
+    assert "`restore --from latest`" in " ".join(attached.status(host)["advice"])
+    # The only backup has data that an undo has replaced, so it must be named.
+    refused = attached.run(host, f"restore --from latest --confirm {host.name}", code=exit_codes.REFUSED)
+    (by_name,) = re.findall(r"`(restore --from \S+\.db)`", refused.err)
+    attached.run_advised(host, by_name)
     assert containers.precious_value(host) == "kept"  # the value in the backup
 
 
