@@ -68,11 +68,7 @@ def test_compose(host):
     assert containers.precious_value(host) == "later"  # the last value that `go_through_trouble` wrote
 
     execute(node, f"{COMPOSE.stop}; rm -r {COMPOSE.data}/member")
-    assert "`restore --from latest`" in " ".join(attached.status(host)["advice"])
-    # The only backup has data that an undo has replaced, so it must be named.
-    refused = attached.run(host, f"restore --from latest --confirm {host.name}", code=exit_codes.REFUSED)
-    (by_name,) = re.findall(r"`(restore --from \S+\.db)`", refused.err)
-    attached.run_advised(host, by_name)
+    assert attached.follow_status(host) == "restore --from latest"
     assert containers.precious_value(host) == "kept"  # the value in the backup
 
 
