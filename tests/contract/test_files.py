@@ -6,6 +6,7 @@ command, whose standard input is the *payload*. `files.upload` sends one large f
 
 from __future__ import annotations
 
+import functools
 import grp
 import hashlib
 import os
@@ -47,6 +48,12 @@ def temporary_files(folder: Path) -> list[str]:
     """List the temporary files. Unlike `rglob`, `os.walk` skips a folder that a script removes meanwhile."""
     paths = [Path(parent, name) for parent, folders, names in os.walk(folder) for name in (*folders, *names)]
     return [str(path) for path in paths if ".etcdctl-remote." in path.name or ".part-" in path.name]
+
+
+def cut_while_writing(server: Sshd, folder: Path) -> None:
+    """Cut the connection once the script has a temporary file. Before that, an empty folder would not prove its cleaning."""
+    until(lambda: temporary_files(folder), "the script made no temporary file")
+    server.signal_sessions(signal.SIGKILL)
 
 
 def await_cleaning(folder: Path) -> None:
@@ -179,7 +186,7 @@ def test_interrupted_write_leaves_the_old_file(server: Sshd, host: SshHost, tmp_
         payload[: len(payload) // 2],
     )
     assert held.first_line == "started"
-    server.signal_sessions(signal.SIGKILL)
+    cut_while_writing(server, tmp_path)
     await_cleaning(tmp_path)
     assert old.read_text() == "old"
     assert temporary_files(tmp_path) == []
@@ -232,12 +239,10 @@ def test_interrupted_upload_leaves_the_old_file(server: Sshd, host: SshHost, tmp
         file.truncate(400_000_000)
     remote.write_text("old")
     any_checksum = "0" * 64
-
-    def cut(_: int) -> None:
-        server.signal_sessions(signal.SIGKILL)
+    cut_once = functools.cache(lambda: cut_while_writing(server, tmp_path))
 
     with pytest.raises(ConnectionLost):
-        files.upload(host, local, str(remote), any_checksum, sent=cut)
+        files.upload(host, local, str(remote), any_checksum, sent=lambda size: cut_once())
     await_cleaning(tmp_path)
     assert remote.read_text() == "old"
     assert temporary_files(tmp_path) == []
