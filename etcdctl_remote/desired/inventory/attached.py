@@ -89,6 +89,9 @@ def errors(data: object) -> Iterator[InventoryFault]:
         return
     for key in top_level.keys() & ONLY_MANAGED:
         yield InventoryFault((key,), f"`{key}` has no effect with `managed: false`; remove it", key=True)
+    if mapping(data, "backup").get("schedule") not in (None, False):
+        text = "with `managed: false`, the hosts get no backup timer; remove `schedule`, and run `backup` from cron"
+        yield InventoryFault(("backup", "schedule"), text, key=True)
     if top_level.get("cluster_id") is None and not mapping(mapping(data, "attach"), "members"):
         # A cluster that has not formed has no ID. Then only `attach.members` tells its members from another etcd.
         yield InventoryFault(

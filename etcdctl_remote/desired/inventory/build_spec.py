@@ -26,6 +26,7 @@ from .model import (
     PkiSpec,
     PortsSpec,
     ReleaseSpec,
+    ScheduleSpec,
     SharedSpec,
     SshSpec,
     TlsSpec,
@@ -115,7 +116,13 @@ def _backup(model: schema.Backup, base_dir: Path) -> BackupSpec:
         identity=_optional_path(model.identity, base_dir),
         keep=KeepSpec(**model.keep.model_dump()),
         max_age=parse_duration(model.max_age, "max_age"),
+        schedule=_schedule(model.schedule) if model.schedule else model.schedule,
     )
+
+
+def _schedule(model: schema.Schedule) -> ScheduleSpec:
+    every = parse_duration(model.every, "every") if model.every else None
+    return ScheduleSpec(every, model.keep, model.days, model.max_size)
 
 
 def _node(model: schema.Inventory, name: str, base_dir: Path) -> NodeSpec:

@@ -10,6 +10,8 @@ from ...values.quantities import read_duration
 _UNITS = {"w": timedelta(weeks=1), "d": timedelta(days=1), "h": timedelta(hours=1), "m": timedelta(minutes=1)}
 _LONGEST = 99_999 * _UNITS["w"]  # the limit of five digits
 FORMS = "a whole number and a unit: 90m (minutes), 12h (hours), 30d (days), 2w (weeks)"
+INTERVALS = ("5m", "6m", "10m", "12m", "15m", "20m", "30m", "1h", "2h", "3h", "4h", "6h", "8h", "12h", "1d")
+"""How often the hosts can take a backup. Each divides an hour or a day, so that all timers fire at the same times."""
 
 
 def parse_duration(text: str, flag: str, least: timedelta = timedelta()) -> timedelta:

@@ -227,6 +227,16 @@ class KeepSpec:
 
 
 @dataclass(frozen=True)
+class ScheduleSpec:
+    """What the inventory or the flags ask of the hosts' backup timer. None leaves a value as the hosts have it."""
+
+    every: timedelta | None = None
+    keep: int | None = None
+    days: int | None = None
+    max_size: int | None = None
+
+
+@dataclass(frozen=True)
 class BackupSpec:
     """Where backups go, which keys they are encrypted for, and how old the newest may be."""
 
@@ -238,6 +248,8 @@ class BackupSpec:
     """The file that decrypts what was encrypted for `encrypt`."""
     keep: KeepSpec = KeepSpec()
     max_age: timedelta = timedelta(days=1)
+    schedule: ScheduleSpec | Literal[False] | None = None
+    """False: the hosts have no timer. None: the inventory leaves the timer as it is."""
 
 
 ClientKind = Literal["grpc", "gateway", "patroni", "apiserver", "prometheus"]

@@ -34,6 +34,8 @@ from .schema_types import (
     Days,
     Hops,
     Interface,
+    Interval,
+    Limit,
     Listener,
     Listeners,
     LocalPath,
@@ -51,6 +53,7 @@ from .schema_types import (
     Service,
     Settings,
     Sha256,
+    Size,
     Source,
     Span,
     SshHost,
@@ -265,6 +268,28 @@ class Keep(Section):
     monthly: Count = Field(KeepSpec().monthly, description="how many monthly backups to keep")
 
 
+class Schedule(Section):
+    """The backups that the hosts take on their own. A value that is omitted stays as the hosts have it."""
+
+    every: Interval | None = Field(None, description="how often, from 5m to 1d; 6h for a new schedule")
+    keep: Limit | None = Field(None, description="the most backups on each host; 14 for a new schedule")
+    days: Days | None = Field(None, description="older backups are deleted; 30 for a new schedule")
+    max_size: Size | None = Field(
+        None, description="the size of all backups on a host; 10G for a new schedule"
+    )
+
+
+def _read_schedule(value: object) -> Schedule | Literal[False] | None:
+    """Read a bare interval as a map with only `every`. A union would report a mistake once for each of its branches."""
+    if value is None or value is False:
+        return value
+    if value is True:
+        raise ValueError(
+            "`schedule` does not say how often; expected an interval such as 6h, a map, or false"
+        )
+    return Schedule.model_validate(value if isinstance(value, dict) else {"every": value})
+
+
 class Backup(Section):
     """Where backups are stored, how they are encrypted, and which ones are kept."""
 
@@ -282,6 +307,12 @@ class Backup(Section):
     max_age: Span = Field(
         "24h",
         description="maximum age of the newest backup that passed a drill (test restore), such as 90m, 24h or 7d",
+    )
+    schedule: Annotated[
+        Schedule | Literal[False] | None,
+        BeforeValidator(_read_schedule, json_schema_input_type=Interval | Schedule | Literal[False] | None),
+    ] = Field(
+        None, description="the hosts' backup timer: 6h, a map, or false; without this key it stays as it is"
     )
 
 

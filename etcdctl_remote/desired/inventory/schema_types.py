@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from functools import partial
 from typing import Annotated, Any
 
 from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, WithJsonSchema
 
 from ...errors import UsageError
+from ...values.quantities import read_size
 from ..etcd import versions
 from . import backup_locations, value_checks
-from .durations import FORMS, parse_duration
+from .durations import FORMS, INTERVALS, duration, parse_duration
 from .ssh_target import SshTarget
 
 
@@ -73,6 +75,21 @@ def _check_duration(text: str) -> str:
     raise ValueError(f"the duration {text} is zero; expected at least 1 and a unit, such as 24h (hours)")
 
 
+def _check_interval(value: object) -> str:
+    """Return how often the hosts take a backup, in the usual spelling: `1h` for `60m`."""
+    with suppress(UsageError):
+        if (interval := duration(parse_duration(str(value), ""))) in INTERVALS:
+            return interval
+    raise ValueError(f"{value!r} is not an interval for backups; expected one of {', '.join(INTERVALS)}")
+
+
+def _parse_size(value: object) -> int:
+    count = read_size(str(value))
+    if not count or count >= 1 << 60:
+        raise ValueError(f"{value!r} is not a size; expected a number and a unit: 500M, 10G, 1T")
+    return count
+
+
 def as_on_off(value: object) -> object:
     """Convert true and false back to `on` and `off`, which YAML reads as booleans."""
     if not isinstance(value, bool):
@@ -126,6 +143,9 @@ Recipient = Annotated[
 Span = Annotated[  # a duration, such as 24h
     str, AfterValidator(_check_duration), BeforeValidator(_require_unit), _pattern("([0-9.]+ ?[a-z]+ ?)+")
 ]
+Interval = Annotated[str, BeforeValidator(_check_interval), _pattern("([0-9.]+ ?[a-z]+ ?)+")]
+Size = Annotated[int, BeforeValidator(_parse_size, json_schema_input_type=str)]  # in bytes
+Limit = Annotated[int, Field(ge=1), _number()]
 Place = Annotated[str, AfterValidator(backup_locations.check_location)]  # a backup location
 Places = Annotated[
     list[Place], BeforeValidator(_as_list, json_schema_input_type=Place | list[Place]), Field(min_length=1)
