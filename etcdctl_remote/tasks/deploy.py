@@ -38,8 +38,8 @@ _STOP = dataclasses.replace(_START_OR_STOP, task="stop", needs_all_hosts=True, e
 
 @command
 @helps(
-    cluster="the cluster's name (required)",
-    node="a node, as NAME=ADDRESS or NAME=DNS-NAME; repeat the flag for each node (required)",
+    cluster="the cluster's name (required with --node)",
+    node="a node, as NAME=ADDRESS or NAME=DNS-NAME; repeat the flag for each node (default: three examples to edit)",
     version="the etcd version, for example 3.6.18 (default: the newest that etcdctl-remote knows)",
     user="the SSH user (default: from your OpenSSH configuration)",
     key="the SSH private key file (default: from your OpenSSH configuration)",
@@ -63,25 +63,27 @@ def init(
 ) -> None:
     """Write an inventory file for a new cluster.
 
+    Without --node, the file has example addresses: replace them with your own.
     Contacts no host, and never overwrites a file.
 
     Example: `etcdctl-remote init --cluster demo --node n1=10.0.0.11`
     """
     from ..desired.inventory.init import SshFlags, json_schema
-    from ..desired.inventory.reader import load
     from ..features.deploy import init as operation
 
     if schema:
         screen("json").result("", json_schema())
         return
-    path = operation.init(
+    written = operation.init(
         inventory, cluster=cluster, nodes=node, version=version, login=SshFlags(user, key, ssh, known_hosts)
     )
+    path = written.source
     with remember_inventory(str(path)):  # printed commands get `-i` with the new file
         out = screen(output)
-    for line in load(path).warnings:
+    for line in written.warnings:
         out.warn(line)
-    out.result(f"{path} written. Next: `check`, then `deploy`.", {"inventory": str(path)})
+    next_steps = "`check`, then `deploy`" if node else "write your hosts' addresses into it, then `deploy`"
+    out.result(f"{path} written. Next: {next_steps}.", {"inventory": str(path)})
 
 
 @command

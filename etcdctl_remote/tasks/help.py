@@ -38,11 +38,14 @@ VALUE_NAMES = {
 VALUE_NAMES_BY_TASK = {("salvage", "from"): "PATH", ("restore", "key"): "KEY", ("check", "from"): "HOST"}
 """The exceptions to `VALUE_NAMES`, by task and flag."""
 
+EVERY_KEY = "every-key"
+"""The one topic that is no page, but an inventory. It is printed as it is, to copy from."""
+
 FIRST_STEPS = """
 To create your first cluster:
-  `{program} init --cluster demo --node n1=10.0.0.11`
-  `{program} check`
+  `{program} init`    writes inventory.yaml; put your hosts into it
   `{program} deploy`
+  `{program} health`
 
 To learn more:
   `{program} help first-cluster`    walks through these commands
@@ -180,6 +183,7 @@ def print_topics() -> None:
     for name, path in topics().items():
         title = path.read_text("utf-8").partition("\n")[0].lstrip("# ")
         print(_wrap(f"{name:<16} ", title, width=80))
+    print(f"{EVERY_KEY:<16} An inventory with every key")
     print("\nName a page, as in `help backups`, or a word of a heading, as in `help auth`.")
 
 
@@ -198,6 +202,8 @@ def help_(context: Context, topic: list[str] = []) -> None:  # noqa: B006 (`help
         print_tasks(program)
     elif name == "topics":
         print_topics()
+    elif name == EVERY_KEY:
+        print((manual() / "docs" / f"{EVERY_KEY}.yaml").read_text("utf-8"), end="")
     elif name in all_tasks() and name not in topics():
         print_task(program, name)
     elif section := look_up(topic):
@@ -206,7 +212,7 @@ def help_(context: Context, topic: list[str] = []) -> None:  # noqa: B006 (`help
         page, text = section
         show(text, page)
     else:
-        meant = nearest(name, [*topics(), *all_tasks().task_names])
+        meant = nearest(name, [*topics(), EVERY_KEY, *all_tasks().task_names])
         raise UsageError(
             f"there is no task or topic {' '.join(topic)}",
             f"did you mean `help {meant}`?" if meant else "see `help` and `help topics`",

@@ -31,7 +31,7 @@ def test_the_help_explains_every_task_and_ends_with_the_first_steps(program, wor
     assert max(map(len, lines)) <= 80
     assert all(namespace[name].__doc__.splitlines()[0] in process.stdout for name in namespace.task_names)
     last_screen = "".join(lines[-23:])  # 24 lines, with the prompt
-    assert "init --cluster demo" in last_screen
+    assert "init`    writes inventory.yaml" in last_screen
 
 
 def test_help_shows_a_task_or_a_page(tmp_path):
@@ -62,6 +62,12 @@ def test_init_shows_the_form_of_a_node_and_writes_lines_that_fit(tmp_path):
     assert "--node NAME=ADDRESS" in run("init", "--help", folder=tmp_path).stdout
     run("init", "--cluster", "demo", "--node", "n1=10.0.0.11", folder=tmp_path)
     assert max(map(len, (tmp_path / "inventory.yaml").read_text().splitlines())) <= 80
+
+
+def test_help_prints_the_inventory_with_every_key(tmp_path):
+    assert "every-key" in run("help", "topics", folder=tmp_path).stdout
+    printed = run("help", "every-key", folder=tmp_path).stdout
+    assert printed == topics()["inventory"].with_name("every-key.yaml").read_text("utf-8")
 
 
 def test_help_lists_the_pages_and_finds_a_heading(tmp_path):

@@ -193,7 +193,7 @@ def test_an_error_in_json_is_one_document(task: str, tmp_path: Path) -> None:
     assert json.loads(process.stdout) == {
         "error": "/nonexistent/inventory.yaml: no such file",
         "hint": "go to the folder of your inventory, or give its path with -i; for a new cluster, run "
-        "`init --cluster NAME --node NAME=ADDRESS -i /nonexistent/inventory.yaml`",
+        "`init -i /nonexistent/inventory.yaml`",
         "hosts": {},
         "error_code": "usage",
         "host_codes": {},

@@ -13,28 +13,24 @@ import yaml
 from ... import errors
 from ..etcd import settings, versions
 from ..etcd.owned import OWNED
-from . import schema, value_checks
+from . import example, schema, value_checks
 from .ssh_target import SshTarget
 
 TEXT = """\
-# An etcd cluster of {count} {member}.
-# `check` tests the hosts, and `deploy` creates the cluster.
-# For all keys, run `etcdctl-remote help inventory`.
-cluster: {cluster}
+# Your hosts, for `deploy`. `help every-key` shows all other keys.
+cluster: {cluster}  # cannot be changed later
 version: "{version}"
-{ssh}
-nodes:
+nodes:  # each member's name, and its host's address
 {nodes}
-
-# settings:    # etcd flags, checked before any host is changed
-#   quota-backend-bytes: 8GiB
-# release:     # without internet access, use an archive on this computer
-#   archive: releases/etcd-v{{version}}-linux-{{arch}}.tar.gz
+{ssh}\
+backup:
+  schedule: 6h  # the hosts take a backup this often
 """
 NO_USER = """\
-# ssh:         # anything not set here comes from your OpenSSH configuration
-#   user: ops
+# ssh:  # needed only if `ssh ADDRESS` does not log in
+#   user: ops  # root, or a user with sudo
 """
+EXAMPLE_CLUSTER = "prod"
 EXAMPLE = (
     "for example: `init --cluster demo --node n1=10.0.0.11`; --version defaults to the newest known version"
 )
@@ -56,7 +52,13 @@ def new_inventory(
     version: str | None = None,
     login: SshFlags = SshFlags(),
 ) -> str:
-    """Return the text of an inventory for nodes given as `name=address`; UsageError lists every mistake."""
+    """Return the text of an inventory for nodes given as `name=address`; UsageError lists every mistake.
+
+    Without nodes it is an example to edit, like the `inventory.yaml` of a checkout.
+    """
+    if not nodes:
+        cluster = cluster or EXAMPLE_CLUSTER
+        nodes = [f"{name}={address}" for name, address in example.NODES.items()]
     mistakes: list[str] = []
     release = version or str(versions.newest())
     _check_flag(versions.parse_known, release, "--version", mistakes)
@@ -69,15 +71,11 @@ def new_inventory(
         _check_flag(value_checks.check_login, login.user, "--user", mistakes)
     lines = _node_lines(pairs, login.ssh, mistakes)
     mistakes += _conflicts(pairs)
-    if not nodes:
-        mistakes.append("--node is missing; give --node NAME=ADDRESS once for each node")
     if mistakes:
         raise errors.UsageError("\n".join(mistakes), EXAMPLE)
     ssh_keys = {"user": login.user, "key": login.key, "known_hosts": login.known_hosts}
     ssh = "".join(f"  {key}: {quote_yaml(text)}\n" for key, text in ssh_keys.items() if text)
     return TEXT.format(
-        count=len(pairs),
-        member="member" if len(pairs) == 1 else "members",
         cluster=quote_yaml(cluster),
         version=release.removeprefix("v"),
         ssh=f"ssh:\n{ssh}" if ssh else NO_USER,

@@ -22,20 +22,20 @@ from ..etcd.owned import OWNED
 from . import checks, node_forms, schema, yamltree
 from .build_spec import cluster_spec
 from .encoding import decode_text, read_bounded
+from .example import refuse_example
 from .model import ClusterSpec, Version
-from .ssh_target import SshTarget
 from .suggest import did_you_mean
 from .yamltree import Mistake, Tree
 
 MAX_INVENTORY_BYTES = 1 << 20  # even a thousand nodes with their own settings need less
 HINT = f"fix the inventory; {page('docs/inventory.md')} describes every key"
-_EXAMPLE_NAME = re.compile(r"(?i)(?:.*\.)?example\.?")
-"""`example` and names that end in `.example` (RFC 2606). Not those below example.com: training labs really use them."""
 
 
 def load(path: Path) -> ClusterSpec:
-    """Read an inventory file; UsageError lists everything wrong with it."""
-    return parse(_read_text(path), path)
+    """Read an inventory file; UsageError lists everything wrong with it. An example is refused."""
+    cluster = parse(_read_text(path), path)
+    refuse_example(cluster)
+    return cluster
 
 
 def refuse_unknown(nodes: Collection[str], cluster: ClusterSpec) -> None:
@@ -68,7 +68,7 @@ def _read_text(path: Path) -> str:
     try:
         text, _ = decode_text(read_bounded(path, MAX_INVENTORY_BYTES))
     except FileNotFoundError as error:
-        hint = "give its path with -i, or create one with `init --cluster NAME --node NAME=ADDRESS`"
+        hint = "give its path with -i, or create one with `init`"
         raise errors.UsageError(f"{path}: inventory file not found", hint) from error
     except UnicodeDecodeError as error:
         raise errors.UsageError(f"{path}:{_describe_bad_byte(error)}", "save it as UTF-8") from error
@@ -279,10 +279,3 @@ def _key_description(model: type[Any], loc: tuple[str | int, ...]) -> str:
     fields = model.model_fields if len(loc) == 1 else {}
     field = fields.get(str(loc[-1]))
     return str(field.description) if field else "it here"  # the message then ends with "expected it here"
-
-
-def example_host(cluster: ClusterSpec) -> str:
-    """Return the first jump host (without user and port) or SSH host whose name is reserved for examples; else empty."""
-    hops = (SshTarget.parse(hop).host for node in cluster.nodes for hop in node.ssh.jump)
-    hosts = (*hops, *(node.host for node in cluster.nodes))
-    return next((host for host in hosts if _EXAMPLE_NAME.fullmatch(host)), "")

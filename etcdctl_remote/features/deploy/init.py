@@ -9,22 +9,23 @@ from pathlib import Path
 
 from ...desired.inventory import reader
 from ...desired.inventory.init import SshFlags, new_inventory
+from ...desired.inventory.model import ClusterSpec
 from ...errors import UsageError
 
 
-def init(path: str, *, cluster: str, nodes: Sequence[str], version: str, login: SshFlags) -> Path:
-    """Write the inventory and return its path."""
+def init(path: str, *, cluster: str, nodes: Sequence[str], version: str, login: SshFlags) -> ClusterSpec:
+    """Write the inventory, and return what it says."""
     target = Path(path or "inventory.yaml").expanduser()
     reader.refuse_ansible(target, "init", cluster)
     text = new_inventory(cluster, nodes, version or None, with_absolute_paths(login, target))
     try:
-        reader.parse(text, target)  # only to check it
+        written = reader.parse(text, target)
     except UsageError as error:
         raise UsageError(
             error.message, "nothing was written: correct the flags, and run the task again"
         ) from error
     write_new(target, text)
-    return target
+    return written
 
 
 def with_absolute_paths(login: SshFlags, target: Path) -> SshFlags:

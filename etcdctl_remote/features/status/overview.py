@@ -9,7 +9,8 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
-from ...desired.inventory.reader import example_host, load
+from ...desired.inventory.example import ExampleInventory
+from ...desired.inventory.reader import load
 from ...engine.session.session import Session
 from ...errors import Problem, Unreachable, UsageError
 from ..backups.list import Listings, read_listings
@@ -50,8 +51,10 @@ def inventories(folder: Path) -> Iterator[Path]:
     """Find the inventories in a folder, also those with mistakes, but no example."""
     for path in sorted((*folder.glob("*.yaml"), *folder.glob("*.yml"))):
         try:
-            if not example_host(load(path)):
-                yield path
+            load(path)
+            yield path
+        except ExampleInventory:
+            continue
         except UsageError:  # an inventory with mistakes, or some other YAML file
             with suppress(OSError), path.open("rb") as file:
                 if len(set(_KEYS.findall(file.read(1 << 20)))) == 2:  # it has both `cluster:` and `nodes:`

@@ -14,11 +14,10 @@ FORMER_ENVIRONMENT = "ETCDCTL_REMOTE_INVENTORY"
 """Still accepted. It was renamed because etcdctl warns of every `ETCDCTL_…` variable that it does not know."""
 _VARIABLES = (ENVIRONMENT, FORMER_ENVIRONMENT)
 DEFAULT = "inventory.yaml"
-INIT = "init --cluster NAME --node NAME=ADDRESS"
 
 
 def choose_inventory(flag_value: str) -> Path:
-    """Return the inventory to use. Raise UsageError if it is missing, a folder, or the example."""
+    """Return the inventory to use. Raise UsageError if it is missing, or a folder."""
     chosen = flag_value or default_inventory()
     try:
         path = Path(chosen).expanduser()
@@ -27,7 +26,7 @@ def choose_inventory(flag_value: str) -> Path:
         raise UsageError(
             f"{path}: no such file",
             "go to the folder of your inventory, or give its path with -i; for a new cluster, run "
-            f"`{INIT}{inventory_flag(flag_value)}`",
+            f"`init{inventory_flag(flag_value)}`",
         ) from None
     except OSError as error:
         raise UsageError(f"{path}: cannot be read: {error.strerror}") from error
@@ -35,8 +34,6 @@ def choose_inventory(flag_value: str) -> Path:
         raise UsageError(f"{chosen}: {error}") from error
     if stat.S_ISDIR(mode):
         raise UsageError(f"{path} is a folder", f"give a file, for example -i {path / DEFAULT}")
-    if stat.S_ISREG(mode):  # a pipe can be read only once, so it is left to the task
-        _refuse_example(path)
     return path
 
 
@@ -74,20 +71,3 @@ def inventory_flag(flag_value: str) -> str:
     if all(os.path.realpath(path) == os.path.realpath(DEFAULT) for path in named):
         return ""
     return f" -i {shlex.quote(os.path.expanduser(named[0]))}"  # noqa: PTH111 (Path's raises for an unknown user)
-
-
-def _refuse_example(path: Path) -> None:
-    """Refuse the example inventory and copies of it. In a checkout, the example has the default path."""
-    from ...desired.inventory.reader import example_host, load
-
-    try:
-        host = example_host(load(path))
-    except UsageError:
-        return  # the task reports the mistake when it loads the inventory
-    if host:
-        labs = sorted(Path(".lab").glob(f"*/{DEFAULT}"))
-        lab = f"; to use the lab in this folder, give -i {labs[0]}" if labs else ""
-        raise UsageError(
-            f"{path} is an example, not a real inventory: {host} is an example host name",
-            f"choose your inventory with -i or ${ENVIRONMENT}, or create one with `{INIT} -i FILE`{lab}",
-        )

@@ -20,7 +20,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
 from etcdctl_remote.errors import Failed, UsageError
 from tests.unit.desired.inventory.inventory_texts import addresses
 
-EXAMPLE = Path(__file__).parents[4] / "inventory.yaml"
+EXAMPLE = Path(__file__).parents[4] / "docs/every-key.yaml"
 COMMENT_TAG = re.compile(r"#c\d+")
 
 Edit = Callable[[Path], bool]
@@ -221,7 +221,7 @@ def test_set_version_keeps_the_quotes(scratch: Path, layout: tuple[str, list[str
 
 def test_editing_the_example_inventory_changes_only_the_target_lines(tmp_path: Path) -> None:
     path = tmp_path / "inventory.yaml"
-    text = EXAMPLE.read_text()
+    text = EXAMPLE.read_text().replace("192.0.2.", "10.0.0.")
     path.write_text(text)
     assert editing.drop_node(path, "kube-node2")
     start = text.index("  kube-node2:")

@@ -1,6 +1,6 @@
 """`init` writes a valid inventory and a JSON schema, and the example inventory shows every key.
 
-The *example* is inventory.yaml at the top of the repository. It shows alternative keys as comments.
+The *example* is docs/every-key.yaml. It shows alternative keys as comments.
 """
 
 from __future__ import annotations
@@ -15,11 +15,28 @@ import yaml
 from etcdctl_remote.desired.inventory import init, reader, schema
 from etcdctl_remote.errors import UsageError
 
-EXAMPLE = Path(__file__).parents[4] / "inventory.yaml"
+ROOT = Path(__file__).parents[4]
+EXAMPLE = ROOT / "docs/every-key.yaml"
 
 
 def test_the_example_loads() -> None:
-    assert reader.load(EXAMPLE).warnings == ()
+    assert reader.parse(EXAMPLE.read_text("utf-8"), EXAMPLE).warnings == ()
+
+
+def test_init_without_flags_writes_the_short_inventory_of_the_checkout() -> None:
+    text = (ROOT / "inventory.yaml").read_text("utf-8")
+    assert init.new_inventory("", []) == text
+    assert len(text.splitlines()) <= 12
+    assert reader.parse(text, Path("inventory.yaml")).warnings == ()
+
+
+def test_init_without_nodes_puts_the_other_flags_into_the_example() -> None:
+    text = init.new_inventory("staging", [], "3.5.37", init.SshFlags(user="admin"))
+    cluster = reader.parse(text, Path("inventory.yaml"))
+    assert (cluster.name, str(cluster.version)) == ("staging", "3.5.37")
+    assert [(node.address, node.ssh.user) for node in cluster.nodes] == [
+        (f"192.0.2.{number}", "admin") for number in (101, 102, 103)
+    ]
 
 
 def _example_with_alternatives() -> str:
@@ -81,7 +98,7 @@ def test_the_example_shows_every_key() -> None:
         if not key.startswith(("nodes.ssh.", "clients.hosts.ssh."))
     }
     # The keys of an attached cluster exclude most other keys, so its guide shows them instead of the example.
-    guide = (Path(__file__).parents[4] / "docs/attached.md").read_text("utf-8")
+    guide = (ROOT / "docs/attached.md").read_text("utf-8")
     attached = yaml.safe_load(guide.split("```yaml")[1].partition("```")[0])  # its first YAML block
     written |= _keys_in(attached) | _keys_in(attached["attach"]["members"]["n1"], "attach.members.")
 
@@ -122,9 +139,6 @@ def test_init_lists_every_mistake() -> None:
         "--node: address 10.0.0.1 is given twice",
     ]
     assert caught.value.hint == init.EXAMPLE
-
-    with pytest.raises(UsageError, match="--node is missing"):
-        init.new_inventory("demo", [])
 
 
 def test_init_says_that_the_cluster_flag_is_missing() -> None:

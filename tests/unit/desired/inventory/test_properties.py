@@ -95,7 +95,7 @@ def test_random_yaml_is_accepted_or_refused_with_a_location(tree: Any) -> None:
 @pytest.mark.long
 @given(st.data())
 def test_damaged_example_is_accepted_or_refused_with_a_location(data: st.DataObject) -> None:
-    tree = yaml.safe_load((Path(__file__).parents[4] / "inventory.yaml").read_text("utf-8"))
+    tree = yaml.safe_load((Path(__file__).parents[4] / "docs/every-key.yaml").read_text("utf-8"))
 
     # Go down up to three levels, and replace one value there.
     place = tree

@@ -16,12 +16,13 @@ from tests.unit.program import run
 FLAGS = ("--cluster", "demo", "--node", "n1=10.0.0.11")
 
 
-def init_at(path: Path) -> Path:
-    return operation.init(str(path), cluster="demo", nodes=["n1=10.0.0.11"], version="", login=SshFlags())
+def init_at(path: Path) -> None:
+    operation.init(str(path), cluster="demo", nodes=["n1=10.0.0.11"], version="", login=SshFlags())
 
 
 def test_init_does_not_overwrite_an_existing_file(tmp_path: Path) -> None:
-    path = init_at(tmp_path / "inventory.yaml")
+    path = tmp_path / "inventory.yaml"
+    init_at(path)
     path.write_text("mine")
     with pytest.raises(UsageError, match="already exists"):
         init_at(path)

@@ -1,4 +1,4 @@
-"""Which inventory a task uses: the named one, and never a folder or an example."""
+"""Which inventory a task uses: the named one, and never a folder."""
 
 from __future__ import annotations
 
@@ -11,7 +11,6 @@ from invoke.context import Context
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.tasks.deploy import init
 from etcdctl_remote.tasks.runner.inventory_choice import choose_inventory, inventory_flag
-from tests.unit.program import ROOT
 
 REAL_INVENTORY = "cluster: demo\nversion: 3.6.14\nnodes: {n1: 10.0.0.11}\n"
 
@@ -29,48 +28,6 @@ def refusal_message(path: str = "") -> str:
     with pytest.raises(UsageError) as caught:
         choose_inventory(path)
     return str(caught.value)
-
-
-@pytest.mark.parametrize(
-    ("old", "new"),
-    [
-        ("", ""),  # no edit
-        ("cluster: demo ", "cluster: mine "),
-        ("jump: [ops@bastion.example:22]", "jump: none"),
-        ("host: bastion-node2.example", "host: 10.0.0.12"),
-    ],
-)
-def test_example_inventory_is_refused(old: str, new: str, here: Path) -> None:
-    """The example stays refused after one edit, which replaces `old` with `new`."""
-    text = (ROOT / "inventory.yaml").read_text("utf-8")
-    assert old in text
-    Path("inventory.yaml").write_text(text.replace(old, new) if old else text, "utf-8")
-    message = refusal_message()
-    assert "inventory.yaml is an example, not a real inventory: bastion" in message
-    assert ".lab" not in message
-
-    # Once there is a lab, the error points to its inventory.
-    (here / ".lab/demo").mkdir(parents=True)
-    (here / ".lab/demo/inventory.yaml").write_text(REAL_INVENTORY)
-    assert "-i .lab/demo/inventory.yaml" in refusal_message()
-    assert choose_inventory(".lab/demo/inventory.yaml").is_file()
-
-
-@pytest.mark.parametrize(
-    "text",
-    [
-        REAL_INVENTORY,
-        REAL_INVENTORY.replace(
-            "10.0.0.11", "{host: db.example-hosting.de, address: 10.0.0.11, names: [etcd.example.org]}"
-        ),
-        # Invalid inventories are accepted here, and refused when they are read.
-        "nodes: 7\nssh: []\n",
-        "nodes: [",
-    ],
-)
-def test_inventory_that_is_not_the_example_is_accepted(text: str) -> None:
-    Path("inventory.yaml").write_text(text)
-    assert choose_inventory("") == Path("inventory.yaml")
 
 
 def test_folder_given_as_inventory_is_refused(here: Path) -> None:
