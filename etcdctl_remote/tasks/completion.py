@@ -12,7 +12,7 @@ from invoke.context import Context
 from ..errors import Problem, UsageError
 from ..values.dangers import Circumstance
 from .collection import all_tasks
-from .help import topics
+from .help import EVERY_KEY, topics
 from .runner.flags import choose_inventory, command, helps
 
 FILES = "<files>"
@@ -92,7 +92,7 @@ def _next_words(before: Sequence[str], last: str) -> Iterable[str]:
     if not last.startswith("-"):  # three tasks take a word without a flag
         match task:
             case "help":
-                return ["topics", *topics(), *contexts]
+                return ["topics", EVERY_KEY, *topics(), *contexts]
             case "completion":
                 return SHELLS
             case "overview":

@@ -89,8 +89,8 @@ def print_task(program: str, name: str) -> None:
 
 def _format_flag(task: str, flag: Argument) -> str:
     """Write a flag as the help lists it: `-i, --inventory FILE`."""
-    long, *short = (name.strip("_").replace("_", "-") for name in flag.names)
-    prefix = "".join(f"-{letter}, " for letter in short)
+    long, *others = (name.strip("_").replace("_", "-") for name in flag.names)
+    prefix = "".join(f"-{name}, " if len(name) == 1 else f"--{name}, " for name in others)
     if flag.kind is not bool:
         return f"{prefix}--{long} {_value_name(task, flag, long)}"
     return f"{prefix}--no-{long}" if flag.default is True else f"{prefix}--{long}"

@@ -11,7 +11,7 @@ from invoke.exceptions import Exit
 
 from ..engine.session.task_policy import ClientUpdate, TaskPolicy, upkeep_policy
 from ..values.ending import Ending
-from .runner.flags import choose_inventory, command, helps
+from .runner.flags import choose_inventory, command, helps, name_or_node
 from .runner.running import ChangeFlags, changing, look, run_and_report, screen
 
 if TYPE_CHECKING:
@@ -70,6 +70,7 @@ def move_leader(context: Context, flags: ChangeFlags, to: str = "") -> None:
 
 
 @changing
+@name_or_node
 @helps(name="add only this node; can be repeated (default: all nodes of the inventory that are not members)")
 def add_node(
     context: Context,
@@ -95,6 +96,7 @@ def add_node(
 
 
 @changing
+@name_or_node
 @helps(name="the learner's node (default: the current learner)")
 def promote(context: Context, flags: ChangeFlags, name: str = "") -> None:
     """Promote a learner to voter.
@@ -115,6 +117,7 @@ def promote(context: Context, flags: ChangeFlags, name: str = "") -> None:
 
 
 @changing
+@name_or_node
 @helps(name="the node to remove; for a member that is not in the inventory, its name or hex id (required)")
 def remove_node(context: Context, flags: ChangeFlags, name: str = "") -> None:
     """Remove a member from the cluster.
@@ -140,6 +143,7 @@ def remove_node(context: Context, flags: ChangeFlags, name: str = "") -> None:
 
 
 @changing
+@name_or_node
 @helps(
     name="the node whose member is replaced (required)",
     with_="the node that replaces it; must be in the inventory (default: the same node)",
@@ -172,6 +176,7 @@ def replace_node(context: Context, flags: ChangeFlags, name: str = "", with_: st
 
 
 @changing
+@name_or_node
 @helps(
     name="move only this node (default: all members whose address differs from the inventory)",
     address="with --name: the node's new IP address, also written to the inventory (default: from the inventory)",

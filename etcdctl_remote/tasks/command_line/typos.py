@@ -13,6 +13,8 @@ _FLAG = re.compile(r"<\w*Argument: (\w+)[^>]*>")
 """How Invoke shows a flag in its messages: `<Argument: dry_run (d)>`, which we turn into `--dry-run`."""
 _CORE_FLAGS = ("--help", "--list", "--version", "--dry", "--debug")
 _VERBOSE = re.compile("-v+|--verbose(=.*)?")
+_RENEWAL = re.compile(r"(cert\w*[.-])?(renew|rotate)([.-]cert\w*)?")
+"""Other tools' names for `rotate-certs`. By its letters, `certs renew` is nearest to `certs.revoke`."""
 _UNKNOWN = re.compile(r"No idea what '(?P<word>[^']+)' is")
 
 
@@ -41,6 +43,8 @@ def _advice(word: str, task: str) -> str | None:
     certs_task = f"certs.{task.partition('.')[0]}"  # `certs backup --out` is parsed as the task `backup`
     if word in _flags(certs_task):
         return f"{word} is a flag of `{certs_task}`, which is written with a dot"
+    if _RENEWAL.fullmatch(word):
+        return "did you mean `rotate-certs`?"
     if suggestion := _nearest_word(word, task):
         return f"did you mean `{suggestion}`?"
     if task == "etcdctl":

@@ -30,7 +30,16 @@ from .last_lines import ending_with_unfinished
 from .printed_commands import commands, remember_inventory
 from .signals import interrupt_on_sigterm
 
-__all__ = ["ENVIRONMENT", "HELP", "SHORT", "ShortFlagTask", "choose_inventory", "command", "helps"]
+__all__ = [
+    "ENVIRONMENT",
+    "HELP",
+    "SHORT",
+    "ShortFlagTask",
+    "choose_inventory",
+    "command",
+    "helps",
+    "name_or_node",
+]
 
 SHORT = {"inventory": "i", "output": "o", "yes": "y", "dry_run": "n", "command": "c", "follow": "f"}
 
@@ -90,6 +99,8 @@ class ShortFlagTask(Task):  # type: ignore[type-arg]
         opts = super().arg_opts(name, default, taken_names)
         long = opts["names"][0]
         opts["names"] = (long, SHORT[name]) if name in SHORT else (long,)
+        if name == "name" and vars(self.body).get("names_node"):
+            opts["names"] += ("node",)
         opts["help"] = vars(self.body).get("help", {}).get(name) or HELP.get(name)  # `helps` stores it
         return opts
 
@@ -184,6 +195,12 @@ def helps(**texts: str) -> Callable[[Body], Body]:
         return body
 
     return attach
+
+
+def name_or_node(body: Body) -> Body:
+    """Let a task's --name also be typed as --node, which all other tasks use for a node. Write it below `command`."""
+    vars(body)["names_node"] = True
+    return body
 
 
 def command(body: Body) -> ShortFlagTask:

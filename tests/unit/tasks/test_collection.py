@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 from invoke.context import Context
 from invoke.exceptions import Exit
+from invoke.parser import Parser
 from invoke.parser.argument import Argument
 
 from etcdctl_remote.console.terminal.output import Output
@@ -70,9 +71,19 @@ def test_nothing_is_positional(name: str) -> None:
 @EVERY_TASK
 def test_short_flags_mean_the_same_in_every_task(name: str) -> None:
     for argument in flags(name).values():
-        long, *short = argument.names
+        long, *others = argument.names
+        short = [other for other in others if len(other) == 1]
         letter = SHORT.get(long.replace("-", "_"))
         assert short == ([letter] if letter else []), long
+
+
+@pytest.mark.parametrize("task", ["add-node", "promote", "remove-node", "replace-node", "readdress"])
+def test_a_member_task_takes_node_for_name(task: str) -> None:
+    def parsed(flag: str) -> dict[str, object]:
+        return Parser(tasks_up_to(task).to_contexts()).parse_argv([task, flag, "n2"])[0].as_kwargs
+
+    assert parsed("--node") == parsed("--name")
+    assert parsed("--node")["name"] in ("n2", ["n2"])
 
 
 @EVERY_TASK
