@@ -22,20 +22,44 @@ from ..etcd.owned import OWNED
 from . import checks, node_forms, schema, yamltree
 from .build_spec import cluster_spec
 from .encoding import decode_text, read_bounded
-from .example import refuse_example
 from .model import ClusterSpec, Version
 from .suggest import did_you_mean
 from .yamltree import Mistake, Tree
 
 MAX_INVENTORY_BYTES = 1 << 20  # even a thousand nodes with their own settings need less
 HINT = f"fix the inventory; {page('docs/inventory.md')} describes every key"
+EXAMPLE_NODES = {"n1": "192.0.2.101", "n2": "192.0.2.102", "n3": "192.0.2.103"}
+"""The nodes of an unedited inventory. The rest of this range for documentation is allowed: labs and tunnels use it."""
+
+
+class ExampleInventory(errors.UsageError):
+    """A node still has an example address, to which no task may connect."""
 
 
 def load(path: Path) -> ClusterSpec:
     """Read an inventory file; UsageError lists everything wrong with it. An example is refused."""
     cluster = parse(_read_text(path), path)
-    refuse_example(cluster)
+    _refuse_example(cluster)
     return cluster
+
+
+def _refuse_example(cluster: ClusterSpec) -> None:
+    """Refuse an inventory in which a node has an example address, and say what to edit."""
+    unedited = [
+        f"{node.name} ({address})"
+        for node in cluster.nodes
+        for address in EXAMPLE_NODES.values()
+        if address in (node.address, node.host, node.advertise)
+    ]
+    if not unedited:
+        return
+    path = cluster.source
+    labs = sorted(path.parent.glob(".lab/*/inventory.yaml"))
+    other = f"use the lab in this folder with -i {labs[0]}" if labs else "choose another inventory with -i"
+    raise ExampleInventory(
+        f"{path} still has example addresses: {', '.join(unedited)}",
+        f"edit {path}: write your own hosts' addresses under `nodes`. Or {other}",
+    )
 
 
 def refuse_unknown(nodes: Collection[str], cluster: ClusterSpec) -> None:

@@ -9,8 +9,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
-from ...desired.inventory.example import ExampleInventory
-from ...desired.inventory.reader import load
+from ...desired.inventory.reader import ExampleInventory, load
 from ...engine.session.session import Session
 from ...errors import Problem, Unreachable, UsageError
 from ..backups.list import Listings, read_listings

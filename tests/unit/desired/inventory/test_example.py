@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.desired.inventory.example import ExampleInventory
+from etcdctl_remote.desired.inventory.reader import ExampleInventory
 from etcdctl_remote.features.status.overview import inventories
 from tests.unit.program import ROOT
 
