@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import difflib
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 
 from ..desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from ..desired.layout import Layout
@@ -12,6 +13,9 @@ from ..observed.host.file_state import PathState
 from ..observed.state import HostState
 from .step import Step
 from .steps.node import InstallUnit, LoadUnit, WriteFiles, summarize_paths
+
+FIRST_FILES = "write certificates and keys, etcd's directories and etcdctl.sh"
+"""The title for a blank host. It gets twenty paths, which would tell a new user nothing."""
 
 
 def files(desired: HostSpec, host: HostState, loads: Iterable[str] = ()) -> list[Step]:
@@ -22,13 +26,14 @@ def files(desired: HostSpec, host: HostState, loads: Iterable[str] = ()) -> list
     """
     changed_units = files_to_write([spec for spec in desired.files if spec.path == Layout.UNIT], host)
     other_files = [spec for spec in desired.files if spec.path != Layout.UNIT]
-    steps: list[Step] = [*write_steps(desired.node, host, other_files, desired.dirs, desired.links)]
+    writes = write_steps(desired.node, host, other_files, desired.dirs, desired.links)
+    is_blank = not any(spec.path in host.paths for spec in desired.files)
+    steps: list[Step] = [replace(step, title=FIRST_FILES) if is_blank else step for step in writes]
     if changed_units:
         unit = changed_units[0]
         diff = diffs(host, changed_units)
-        steps.append(
-            InstallUnit(desired.node, unit, diff, lint=not desired.has_default_unit, loads=tuple(loads))
-        )
+        lint = not desired.has_default_unit
+        steps.append(InstallUnit(desired.node, unit, diff, lint=lint, loads=tuple(loads), is_first=is_blank))
     elif host.unit.needs_reload or host.unit.enabled != "enabled":
         steps.append(LoadUnit(desired.node))
     return steps

@@ -129,10 +129,13 @@ class PlanView:
         size = count_changes(step.diff)
         if self.diffs:
             return size, step.diff
+        if not _edits_a_file(step.diff):  # the length of a new file tells nothing
+            return "", ""
         if width:
             words = "\n".join(step_in_words(step))
             return ("", words) if words else (size, "")
-        return size, step.diff if _is_short_edit(step.diff) else ""
+        is_short = len(changed_lines(step.diff)) <= MAX_SHORT_DIFF_LINES
+        return size, step.diff if is_short else ""
 
 
 def _first_lines(lines: list[str]) -> str:
@@ -213,11 +216,10 @@ def count_changes(diff: str) -> str:
     return " ".join(f"{sign}{count}" for sign, count in (("+", added), ("−", removed)) if count)
 
 
-def _is_short_edit(diff: str) -> bool:
-    """Whether a diff is a short change of an existing file. The question shows such diffs."""
+def _edits_a_file(diff: str) -> bool:
+    """Whether a diff changes the text of an existing file."""
     hunks = [line for line in diff.splitlines() if line.startswith("@@ ")]
-    changes_existing_file = any(not hunk.startswith(NEW_FILE_HUNK) for hunk in hunks)
-    return changes_existing_file and len(changed_lines(diff)) <= MAX_SHORT_DIFF_LINES
+    return any(not hunk.startswith(NEW_FILE_HUNK) for hunk in hunks)
 
 
 def find_repeats(stages: Sequence[Stage]) -> dict[int, int]:

@@ -77,11 +77,13 @@ class InstallUnit(InstallsOurUnit):
     """False for a unit that has only our defaults."""
     loads: tuple[str, ...] = ()
     """Other changes that etcd loads at its next start, such as a new version. The diff shows them only as a digest."""
+    is_first: bool = False
+    """Whether the host is blank. The title then says what this file is."""
 
     disturbs = None  # systemd reads the unit, but restarts nothing
 
     def __str__(self) -> str:
-        return f"write {self.unit.path}"
+        return f"write the systemd unit {self.unit.path}" if self.is_first else f"write {self.unit.path}"
 
     def run(self, host: Host, progress: Progress) -> None:
         write_units(host, (self.unit,), units.replace_unit(service.LINES, lint=self.lint))

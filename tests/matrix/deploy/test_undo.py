@@ -62,7 +62,7 @@ def test_an_undo_killed_just_before_the_start_is_finished_by_start(lab3):
     """The hosts then look like those of a cluster that was stopped on purpose, so the undo starts nothing."""
     saved_cluster.restore(lab3)
     cluster_id = destroy_cluster(lab3)
-    kill_point = ("all", f"write {Layout.UNIT}", "after")
+    kill_point = ("all", f"write *{Layout.UNIT}", "after")
     assert drive.run(lab3, *kill_point, *UNDO, program=PROGRAM_KILLED_AT).code == KILLED
     refused = drive.run(lab3, *UNDO)
     assert refused.code == exit_codes.REFUSED, refused

@@ -69,7 +69,7 @@ def test_the_question_shows_the_short_form() -> None:
         "\n"
         "1. Install\n"
         "   n1 n2 n3  create user etcd\n"
-        "   n1 n2 n3  write e.env  +2\n"
+        "   n1 n2 n3  write e.env\n"
         "\n"
         "2. Restart n2\n"
         "   n2  write the unit  +1 −1\n"
