@@ -181,6 +181,14 @@ class Keyring:
         self.opened[sealed] = key
         return sealed
 
+    def refuse_missing_secret(self, purpose: str) -> None:
+        """Refuse if `seal` would lack its passphrase or its identity file. Asks for nothing, and decrypts nothing."""
+        will_ask = self.passphrase.source == "ask" and self.ask is not None
+        if self.spec.protect == "passphrase" and not will_ask:
+            self.passphrase.get(purpose)
+        if self.spec.protect == "age" and self.spec.identity:
+            _read_identity_file(self.spec.identity)
+
     def prove(self, sealed: bytes, key: Secret, place: str) -> None:
         """Decrypt what was just encrypted; UsageError if the result is not the key."""
         if self._open(sealed, place) != key:
@@ -281,10 +289,7 @@ def _recipient_hint(text: str) -> str:
 
 def read_identities(path: Path, ask: Ask | None = None) -> list[object]:
     """Read a file as `age-keygen` writes it, or an SSH private key. Its passphrase is asked for, if it has one."""
-    try:
-        content = read_bounded(path)
-    except OSError as error:
-        raise UsageError(f"the identity {path} cannot be read: {error.strerror}") from error
+    content = _read_identity_file(path)
     lines = content.decode("utf-8", "replace").splitlines()
     age_keys = [line.strip() for line in lines if line.strip().startswith("AGE-SECRET-KEY-")]
     try:
@@ -296,6 +301,13 @@ def read_identities(path: Path, ask: Ask | None = None) -> list[object]:
             f"{path} does not contain a usable identity: {error}",
             "give an age identity file, or an SSH private key (ed25519, RSA) without a passphrase",
         ) from error
+
+
+def _read_identity_file(path: Path) -> bytes:
+    try:
+        return read_bounded(path)
+    except OSError as error:
+        raise UsageError(f"the identity {path} cannot be read: {error.strerror}") from error
 
 
 def _unlock_ssh_key(content: bytes, path: Path, ask: Ask) -> bytes:

@@ -72,7 +72,7 @@ def _folders(cluster: ClusterSpec) -> Iterator[SecretFolder]:
         yield SecretFolder(
             Path(client.to), gitignore.CLIENT_FILES, ("*/client.key", "*/password", "*/patroni.yml"), remedy
         )
-    with suppress(UsageError):  # a damaged register is left to `certs`
+    with suppress(UsageError, OSError):  # a damaged or unreadable store is reported by what needs it
         yield from _application_folders(root)
 
 
