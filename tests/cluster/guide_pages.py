@@ -2,6 +2,7 @@
 
 In a `console` block, `$` is the reader's computer, `db1,db2$` names other places, and `…` is a cut. The commands of a
 `crontab` block run once. Any other block is added to the file that its first line names: `# [PLACES: ]PATH`.
+In the inventory, it replaces the sections of the same name.
 
 To check a corrected page without nodes: `python -m tests.cluster.guide_pages PAGE TRANSCRIPT`.
 """

@@ -40,10 +40,14 @@ class Reader:
         self.examples |= {"/srv/etcd": str(self.folder), "3.6.18": NEWEST}
 
     def deploy_first_cluster(self):
-        init = next(guide_pages.steps(page("first-cluster.md")))
-        for command in (init, Command(places="", text="etcdctl-remote deploy")):
-            output = self._run(place="", command=self._for_lab(command).text)
-            assert output.endswith("[exit 0]\n"), output
+        init, edit, deploy, *_ = map(self._for_lab, guide_pages.steps(page("first-cluster.md")))
+        self._must(init)
+        self._add("", edit)
+        self._must(deploy)
+
+    def _must(self, command):
+        output = self._run("", command.text)
+        assert output.endswith("[exit 0]\n"), output
 
     def follow(self, name, transcript, before=lambda command: None):
         """Run every step of the page, even after a failure. Then assert that the page shows the real output."""
@@ -78,15 +82,14 @@ class Reader:
         if place:
             script = 'mkdir -p "${1%/*}" && printf %s "$2" >>"$1"'
             execute(self.nodes[place], script, snippet.path, snippet.text)
+        elif snippet.path == "inventory.yaml":
+            self._edit_inventory(yaml.safe_load(snippet.text))
         else:
             with (self.folder / snippet.path).open("a", encoding="utf-8") as file:
                 file.write(snippet.text)
 
     def _run(self, place, command):
-        output = self._type(self._at(place, command))
-        if command.startswith("etcdctl-remote init "):
-            self._use_lab_key_and_release()
-        return output
+        return self._type(self._at(place, command))
 
     def _at(self, place, command):
         """Return the line that runs a command here, as cron, on a host, or in a colleague's home."""
@@ -101,10 +104,12 @@ class Reader:
             return f"ssh -qt {login} ops@{self.nodes[place].address} {shlex.quote(command)}"
         return f"cp inventory.yaml ~/{place}/ && cd ~/{place} && HOME=$PWD && {command}"
 
-    def _use_lab_key_and_release(self):
-        inventory = yaml.safe_load(self.lab.inventory.read_text("utf-8"))
-        sections = {key: json.dumps(inventory[key]) for key in ("ssh", "release")}
-        drive.edit(replace(self.lab, state=self.folder), **sections)
+    def _edit_inventory(self, shown):
+        """Write the sections that a page shows, in place of those that the file has. Keep the lab's login and release."""
+        of_lab = yaml.safe_load(self.lab.inventory.read_text("utf-8"))
+        sections = shown | {key: of_lab[key] for key in ("ssh", "release")}
+        lines = {key: json.dumps(value, ensure_ascii=False) for key, value in sections.items()}
+        drive.edit(replace(self.lab, state=self.folder), **lines)
 
     def _type(self, command):
         """Type a command, and return the final screen, with the exit code as its last line."""

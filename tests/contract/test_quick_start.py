@@ -15,10 +15,10 @@ README = (Path(__file__).parents[2] / "README.md").read_text("utf-8")
 # All of the README's `sh` blocks, as one script.
 COMMANDS = "".join(re.findall(r"^```sh\n(.*?)^```", README, re.M | re.S))
 PROGRAMS = ("make", "python3", "pip", "invoke")
-# Replaces each of `PROGRAMS`. It prints its name, its arguments and the inventory: `[invoke][deploy] with prod.yaml`.
+# Replaces each of `PROGRAMS`. It prints its name and its arguments: `[invoke][deploy]`.
 STAND_IN = """#!/bin/sh
 printf '[%s]' "${0##*/}" "$@"
-echo " with $ETCDCTLREMOTE_INVENTORY"
+echo
 """
 ZSH = shutil.which("zsh")
 STOCK_ZSH = (ZSH, "--no-rcs", "--interactive")
@@ -49,9 +49,9 @@ def paste(tmp_path):
 def test_zsh_runs_the_readmes_commands_as_sh_does(paste):
     ran = paste(STOCK_ZSH, COMMANDS)
     assert ran == paste(("/bin/sh", "-e"), COMMANDS)
-    assert "[invoke][deploy] with prod.yaml" in ran
+    assert "[invoke][deploy]" in ran
 
 
 def test_this_zsh_takes_a_comment_for_arguments_as_a_macs_does(paste):
     """This proves that the test above would notice a `#` comment in the README."""
-    assert paste(STOCK_ZSH, "invoke health # asks\n") == ["[invoke][health][#][asks] with "]
+    assert paste(STOCK_ZSH, "invoke health # asks\n") == ["[invoke][health][#][asks]"]

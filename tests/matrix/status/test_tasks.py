@@ -259,6 +259,7 @@ def test_an_installed_package_is_complete(lab3: Lab, tmp_path_factory: pytest.Te
     assert (folder / "inventory.yaml").exists()
     again = run("init", "--cluster", "demo", "--node", "n1=10.0.0.11")
     assert again.returncode == exit_codes.USAGE
+    assert "\nnodes:" in run("help", "every-key").stdout
     assert json.loads(run("init", "--schema").stdout)["type"] == "object"
 
     planned = run("plan", "-i", str(lab3.inventory))
