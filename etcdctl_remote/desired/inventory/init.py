@@ -14,7 +14,6 @@ from ... import errors
 from ..etcd import settings, versions
 from ..etcd.owned import OWNED
 from . import schema, value_checks
-from .reader import EXAMPLE_NODES
 from .ssh_target import SshTarget
 
 TEXT = """\
@@ -59,7 +58,7 @@ def new_inventory(
     """
     if not nodes:
         cluster = cluster or EXAMPLE_CLUSTER
-        nodes = [f"{name}={address}" for name, address in EXAMPLE_NODES.items()]
+        nodes = [f"{name}={address}" for name, address in value_checks.EXAMPLE_NODES.items()]
     mistakes: list[str] = []
     release = version or str(versions.newest())
     _check_flag(versions.parse_known, release, "--version", mistakes)

@@ -24,12 +24,11 @@ from .build_spec import cluster_spec
 from .encoding import decode_text, read_bounded
 from .model import ClusterSpec, Version
 from .suggest import did_you_mean
+from .value_checks import EXAMPLE_NODES
 from .yamltree import Mistake, Tree
 
 MAX_INVENTORY_BYTES = 1 << 20  # even a thousand nodes with their own settings need less
 HINT = f"fix the inventory; {page('docs/inventory.md')} describes every key"
-EXAMPLE_NODES = {"n1": "192.0.2.101", "n2": "192.0.2.102", "n3": "192.0.2.103"}
-"""The nodes of an unedited inventory. The rest of this range for documentation is allowed: labs and tunnels use it."""
 
 
 class ExampleInventory(errors.UsageError):

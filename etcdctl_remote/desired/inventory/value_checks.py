@@ -50,6 +50,8 @@ EVERYWHERE = ("0.0.0.0", "[::]")  # noqa: S104 (recognised, not bound)
 LISTENER = re.compile(  # [http://]HOST[:PORT]
     rf"(https?://)?(?P<host>{OWN_ADDRESS}|localhost|[0-9.]{{7,15}}|\[[0-9a-f:.]{{2,45}}\])(:(?P<port>[0-9]{{1,5}}))?"
 )
+EXAMPLE_NODES = {"n1": "192.0.2.101", "n2": "192.0.2.102", "n3": "192.0.2.103"}
+"""The nodes of an unedited inventory. The rest of this range for documentation is allowed: labs and tunnels use it."""
 
 
 def check_listener(text: str) -> str:
