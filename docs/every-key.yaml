@@ -18,6 +18,7 @@ nodes:                              # by member name; use an odd number of nodes
       log-level: debug
     ssh:                            # overrides the cluster's ssh, key by key
       port: 2222
+    remove: false                   # true: `deploy` removes the member, and uninstalls it
 
   kube-node3:
     interface: wg0                  # take the address from this interface instead
@@ -99,6 +100,7 @@ clients:
     access: readwrite               # or read
     reload: systemctl reload patroni           # runs when its files changed, one host at a time
     ready: curl -sf localhost:8008/liveness    # must succeed before the next host
+    remove: false                   # true: `deploy` ends its access, and removes its files
 
 # Certificates. No host ever gets a CA key.
 pki:

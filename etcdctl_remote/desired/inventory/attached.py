@@ -12,7 +12,7 @@ from pydantic import AfterValidator, Field
 
 from ...values import untrusted
 from .schema_types import RemotePath, Section, Source
-from .yamltree import InventoryFault, mapping
+from .yamltree import InventoryFault, mapping, staying
 
 ONLY_ATTACHED = ("cluster_id", "attach")
 ONLY_MANAGED = ("settings", "service", "paths", "listen", "user", "pki", "auth", "clients")
@@ -89,6 +89,9 @@ def errors(data: object) -> Iterator[InventoryFault]:
         return
     for key in top_level.keys() & ONLY_MANAGED:
         yield InventoryFault((key,), f"`{key}` has no effect with `managed: false`; remove it", key=True)
+    for name in mapping(data, "nodes").keys() - staying(data, "nodes").keys():
+        text = f"with `managed: false`, no task applies `remove`; run `remove-node --name {name}` instead"
+        yield InventoryFault(("nodes", name, "remove"), text, key=True)
     if mapping(data, "backup").get("schedule") not in (None, False):
         text = "with `managed: false`, the hosts get no backup timer; remove `schedule`, and run `backup` from cron"
         yield InventoryFault(("backup", "schedule"), text, key=True)

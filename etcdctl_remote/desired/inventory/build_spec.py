@@ -40,10 +40,11 @@ def cluster_spec(model: schema.Inventory, path: Path, warnings: tuple[str, ...])
     archive = _optional_path(model.release.archive, base_dir)
     metrics = model.ports.metrics
     nodes = tuple(_node(model, name, base_dir) for name in model.nodes)
+    clients = tuple(_client(model, name, base_dir) for name in model.clients)
     return ClusterSpec(
         name=model.cluster,
         version=version,
-        nodes=nodes,
+        nodes=tuple(node for node in nodes if not model.nodes[node.name].remove),
         source=path,
         release=ReleaseSpec(
             model.release.url,
@@ -62,7 +63,9 @@ def cluster_spec(model: schema.Inventory, path: Path, warnings: tuple[str, ...])
         backup=_backup(model.backup, base_dir),
         warnings=warnings,
         auth=model.auth,
-        clients=tuple(_client(model, name, base_dir) for name in model.clients),
+        clients=tuple(client for client in clients if not model.clients[client.name].remove),
+        retired_nodes=tuple(node for node in nodes if model.nodes[node.name].remove),
+        retired_clients=tuple(client for client in clients if model.clients[client.name].remove),
         managed=model.managed,
         cluster_id=int(model.cluster_id, 16) if model.cluster_id else None,
         attach=_attach(model.attach),

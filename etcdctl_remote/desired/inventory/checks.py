@@ -17,7 +17,7 @@ from ..layout import Layout
 from . import attached, backup_locations, client_checks, value_checks
 from .model import Version
 from .setting_checks import check_combinations, check_key_type
-from .yamltree import InventoryFault, Mistake, Path, Tree, mapping
+from .yamltree import InventoryFault, Mistake, Path, Tree, mapping, staying
 
 
 def mistakes(tree: Tree) -> tuple[list[Mistake], list[Mistake]]:
@@ -42,6 +42,9 @@ def _errors(data: object) -> Iterator[InventoryFault]:
     nodes = mapping(data, "nodes")
     for name, node in nodes.items():
         yield from _address_faults(("nodes", name), node)
+    if nodes and not staying(data, "nodes"):
+        text = "every node has `remove: true`; keep at least one, or run `destroy` to remove the cluster"
+        yield InventoryFault(("nodes",), text, key=True)
     yield from _duplicates(nodes)
     yield from _loopback_faults(nodes)
     yield from _ports(mapping(data, "ports"))
@@ -199,7 +202,7 @@ def _settings(data: object) -> Iterator[tuple[Path, Complaint]]:
     key_type = str(mapping(data, "pki").get("key") or "")
     for complaint in check(common, version):
         yield ("settings", complaint.flag), complaint
-    for name, node in mapping(data, "nodes").items():
+    for name, node in staying(data, "nodes").items():
         node_settings = mapping(node, "settings")
         for complaint in check(node_settings, version):
             yield ("nodes", name, "settings", complaint.flag), complaint
@@ -214,7 +217,7 @@ def _settings(data: object) -> Iterator[tuple[Path, Complaint]]:
 
 
 def _warnings(data: object) -> Iterator[InventoryFault]:
-    nodes = mapping(data, "nodes")
+    nodes = staying(data, "nodes")
     version = _version(data)
     if len(nodes) > 1 and len(nodes) % 2 == 0:
         text = f"{len(nodes)} members tolerate no more failures than {len(nodes) - 1}; use an odd number"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from . import value_checks
-from .yamltree import InventoryFault, Path, mapping
+from .yamltree import InventoryFault, Path, mapping, staying
 
 PATRONI_PREFIX = "/service/"  # Patroni's default `namespace`
 STATIC_POD = "static-pod"
@@ -110,5 +110,5 @@ def _duplicates(data: object) -> Iterator[InventoryFault]:
 
 
 def _clients(data: object) -> Iterator[tuple[Path, Mapping[str, object]]]:
-    clients = mapping(data, "clients")
+    clients = staying(data, "clients")
     return ((("clients", name), mapping(clients, name)) for name in clients)

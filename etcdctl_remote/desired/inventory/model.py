@@ -6,7 +6,7 @@ dashes; their values are the strings that go on the command line.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from pathlib import Path
@@ -322,6 +322,10 @@ class ClusterSpec:
     auth: bool | None = None
     """None: the inventory leaves etcd's auth as it is."""
     clients: tuple[ClientSpec, ...] = ()
+    retired_nodes: tuple[NodeSpec, ...] = ()
+    """The nodes with `remove: true`. A session has one in `nodes` too, until its removal has ended."""
+    retired_clients: tuple[ClientSpec, ...] = ()
+    """The clients with `remove: true`. They are never in `clients`."""
     managed: bool = True
     """False for an attached cluster: another tool runs its members."""
     cluster_id: int | None = None
@@ -343,8 +347,18 @@ class ClusterSpec:
         checked = all(node.settings.get("client-cert-auth", "true") == "true" for node in self.nodes)
         return checked and not self.tls.plain_clients
 
+    @property
+    def leaving(self) -> tuple[str, ...]:
+        """The retired nodes whose removal has not ended."""
+        retired = {node.name for node in self.retired_nodes}
+        return tuple(node.name for node in self.nodes if node.name in retired)
+
     def node(self, name: str) -> NodeSpec:
         return {node.name: node for node in self.nodes}[name]
+
+    def without(self, names: Collection[str]) -> ClusterSpec:
+        """Return the cluster without these nodes."""
+        return replace(self, nodes=tuple(node for node in self.nodes if node.name not in names))
 
     def with_addresses(self, addresses: Mapping[str, str]) -> ClusterSpec:
         """Fill in the addresses that hosts reported, by node name."""

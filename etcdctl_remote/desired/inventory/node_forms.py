@@ -9,7 +9,13 @@ from typing import Any
 
 from .yamltree import Path, Tree
 
-_NODE_KEYS = {"name", "ip", "address", "host"}  # a map with only one of these is not the form `- n1: …`
+_NODE_KEYS = {
+    "name",
+    "ip",
+    "address",
+    "host",
+    "remove",
+}  # a map with only one of these is not the form `- n1: …`
 
 
 def normalise(tree: Tree) -> None:

@@ -129,6 +129,7 @@ class Node(Section):
     ssh: Annotated[Ssh, BeforeValidator(section)] = Field(
         default_factory=Ssh, description="overrides the cluster's `ssh` for this node, key by key"
     )
+    remove: bool = Field(False, description="true: `deploy` removes the member, and uninstalls it")
 
 
 Member = Annotated[Node, BeforeValidator(address_as_map, json_schema_input_type=Advertised | Node)]
@@ -353,6 +354,7 @@ class Client(Section):
         None, description="command that runs when its files changed, one host at a time"
     )
     ready: CommandLine | None = Field(None, description="command that must succeed before the next host")
+    remove: bool = Field(False, description="true: `deploy` ends its access, and removes its files")
 
 
 class Inventory(Section):

@@ -20,6 +20,7 @@ _PLAIN = re.compile(r"[0-9.]+[a-z]{0,2}|true|false")  # values that cannot be pr
 
 def summary(cluster: ClusterSpec) -> dict[str, str]:
     """Return entries such as `ports.client: 2379` and `nodes.n1: listed`. Keys without a value are left out."""
+    cluster = cluster.without(cluster.leaving)
     shared = cluster.pki.shared
     recipients = shared.recipients if shared else ()
     node_names = [name for node in cluster.nodes for name in node.names]

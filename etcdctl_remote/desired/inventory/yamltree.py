@@ -78,6 +78,12 @@ class Tree:
         return self.mistake(fault.path, fault.text, key=fault.key)
 
 
+def staying(data: object, section: str) -> Mapping[str, object]:
+    """Return the entries of `nodes` or `clients` that do not have `remove: true`."""
+    entries = mapping(data, section)
+    return {name: entry for name, entry in entries.items() if not mapping(entries, name).get("remove")}
+
+
 def mapping(data: object, key: str) -> Mapping[str, object]:
     """Return the map under a key; an empty one if the data has another shape."""
     value = data.get(key) if isinstance(data, Mapping) else None
