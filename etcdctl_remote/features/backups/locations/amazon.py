@@ -1,4 +1,4 @@
-"""The login to S3. botocore reads Amazon's variables and profiles, and sends the two requests that obstore lacks.
+"""The login to S3. botocore reads Amazon's variables and profiles, and sends the few requests that obstore lacks.
 
 botocore is part of an optional extra and slow to load, so only a `Bucket` on S3 imports this module.
 
@@ -9,6 +9,7 @@ wait for a metadata server, or backups that are written under another identity.
 from __future__ import annotations
 
 import os
+import re
 import ssl
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -40,6 +41,7 @@ _VARIABLES = {
 _REQUESTS = Config(
     connect_timeout=10, read_timeout=20, retries={"total_max_attempts": 2}, s3={"addressing_style": "path"}
 )
+_REGION = re.compile(r"[A-Za-z0-9_-]{1,64}")
 # The last three come from a `credential_process` that is missing or prints no JSON object, or from a damaged answer.
 _ERRORS = (
     exceptions.BotoCoreError,
@@ -107,6 +109,17 @@ class AmazonLogin:
             return dict(getattr(self._client, operation)(Bucket=self._place.host, **parameters))
         except _ERRORS:
             return None
+
+    def find_other_region(self) -> str:
+        """Ask for the bucket's region, which S3 names also in a refusal. Empty if it names none, or the one that we use."""
+        try:
+            answer = self._client.head_bucket(Bucket=self._place.host)
+        except exceptions.ClientError as refused:
+            answer = refused.response
+        except _ERRORS:
+            return ""
+        region: str = answer.get("ResponseMetadata", {}).get("HTTPHeaders", {}).get("x-amz-bucket-region", "")
+        return region if _REGION.fullmatch(region) and region != self._region else ""
 
     @cached_property
     def _client(self) -> Any:

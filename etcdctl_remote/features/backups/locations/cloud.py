@@ -22,13 +22,21 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from ....desired.inventory.backup_locations import StoreAddress
-from ....errors import Failed, Problem, UsageError
+from ....errors import Failed, Problem, Refused, UsageError
 from ....local.debug_log import log_work
 from ....local.extras import extra_install_command
 from ....remote.fleet import Fleet
 from ..stored.local_files import name_taken_error, open_new_file, piece_writer
 from .cloud_credentials import drop_empty_variables, read_store_options
-from .cloud_errors import CREDENTIALS, Missing, describe, wants_sums
+from .cloud_errors import (
+    CREDENTIALS,
+    Missing,
+    blames_region,
+    describe,
+    is_unexplained,
+    wants_sums,
+    wrong_region,
+)
 from .store import Check, Sent, visible_files
 
 if TYPE_CHECKING:
@@ -89,12 +97,7 @@ class Bucket:
             raise UsageError(f"{self.url}: {first_line}", CREDENTIALS) from error
 
     def sizes(self) -> dict[str, int]:
-        import obstore
-
-        objects = self._request(
-            "list", "cannot be listed", lambda: obstore.list_with_delimiter(self._quick_client)["objects"]
-        )
-        return visible_files({metadata["path"]: metadata["size"] for metadata in objects})
+        return visible_files(self._list())
 
     def put(self, name: str, source: Path, sent: Sent) -> None:
         with source.open("rb") as file:
@@ -206,7 +209,21 @@ class Bucket:
         upload.file.seek(0)
         return self.checksum(name) == hashlib.file_digest(upload.file, "sha256").hexdigest()
 
+    def _list(self) -> dict[str, int]:
+        """Return the size of every object, by name."""
+        import obstore
+
+        objects = self._request(
+            "list", "cannot be listed", lambda: obstore.list_with_delimiter(self._quick_client)["objects"]
+        )
+        return {metadata["path"]: metadata["size"] for metadata in objects}
+
     def _head(self, name: str) -> ObjectMeta | None:
+        """Look an object up; None only if the store has shown that there is none.
+
+        If an account may list only its prefix, Ceph answers 403 for a missing object. But that is also the answer for one
+        that we may not read, and must not overwrite. So the listing decides.
+        """
         import obstore
 
         try:
@@ -214,6 +231,10 @@ class Bucket:
                 "head", f"{name} cannot be looked up", lambda: obstore.head(self._quick_client, name)
             )
         except Missing:
+            return None
+        except Refused:
+            if name in self._list():
+                raise
             return None
 
     def _size(self, name: str) -> int:
@@ -244,10 +265,20 @@ class Bucket:
         with log_work(self.url, verb):
             answer = fleet.spread({verb: send}, log_in_and_send)[verb]  # the result, or its error
             if isinstance(answer, BaseError | OSError):
-                raise describe(f"{self.url}: {failure}", answer, self.place.kind) from answer
+                message = f"{self.url}: {failure}"
+                raise self._wrong_region(message, answer) or describe(
+                    message, answer, self.place.kind
+                ) from answer
             if isinstance(answer, Exception):
                 raise answer
         return answer
+
+    def _wrong_region(self, failure: str, error: Exception) -> Failed | None:
+        """Return the problem, if the cause of this error is that the bucket is in another region."""
+        if self._amazon is None or not (blames_region(error) or is_unexplained(error)):
+            return None
+        region = self._amazon.find_other_region()
+        return wrong_region(failure, self.url, self.place, region) if region or blames_region(error) else None
 
     @cached_property
     def _data_client(self) -> Any:

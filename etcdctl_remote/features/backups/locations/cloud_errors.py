@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 
+from ....desired.inventory.backup_locations import StoreAddress
 from ....errors import Failed, Problem, Refused, Unreachable, UsageError
 
 CREDENTIALS = (
@@ -17,6 +18,11 @@ _BAD_CREDENTIALS_CODES = [
     "AuthenticationFailed",
 ]
 _ASKS_FOR_CHECKSUM = re.compile(r"Content-MD5|x-amz-(?:sdk-)?checksum-", re.I)
+_BLAMES_REGION = re.compile(
+    r"redirect without LOCATION|IllegalLocationConstraintException|InvalidRegion|AuthorizationHeaderMalformed.*region",
+    re.S,
+)
+"""The library's words for Amazon's 301, and the codes with which Amazon and MinIO refuse a signature for another region."""
 _CERTIFICATE = re.compile(r"InvalidCertificate\(\s*(?:Other\(\s*OtherError\(\s*)?(\w+)")
 """Finds the reason in `InvalidCertificate(UnknownIssuer)` or `InvalidCertificate(Other(OtherError(REASON)))`."""
 _CERTIFICATE_RULES = (
@@ -33,6 +39,25 @@ class Missing(Failed):
 def wants_sums(error: Exception) -> bool:
     """Whether a store requires a checksum of each part, as Amazon does for a bucket with Object Lock."""
     return _ASKS_FOR_CHECKSUM.search(str(error)) is not None
+
+
+def blames_region(error: Exception) -> bool:
+    return _BLAMES_REGION.search(str(error)) is not None
+
+
+def is_unexplained(error: Exception) -> bool:
+    """Whether the store calls a request bad, and gives no code. The answer to HEAD has no room for one."""
+    return "400 Bad Request" in str(error) and "<Code>" not in str(error)
+
+
+def wrong_region(failure: str, url: str, place: StoreAddress, region: str) -> Failed:
+    """Say how to name the bucket's `region`, which is empty if unknown. The message has it too: some tasks show no hint."""
+    options = {**place.options, "region": region or "REGION"}
+    query = "&".join(f"{name}={value}" for name, value in options.items())
+    return Failed(
+        f"{failure}: the bucket is in another region, so its address needs ?{query}",
+        f"write the location as {url.partition('?')[0]}?{query}",
+    )
 
 
 def describe(failure: str, error: Exception, kind: str) -> Problem:
