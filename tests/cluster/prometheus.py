@@ -1,4 +1,4 @@
-"""Debian's Prometheus on this machine. Its package is unpacked, not installed."""
+"""Debian's Prometheus and node_exporter on this machine. Their packages are unpacked, not installed."""
 
 from __future__ import annotations
 
@@ -16,15 +16,15 @@ from tests.waiting import PATIENCE, until
 from . import downloads
 
 
-def program(name):
-    """Return the path of `prometheus` or `promtool`."""
+def program(name, package="prometheus"):
+    """Return the path of a program in a package."""
 
     def fetch(work):
-        (package,) = downloads.apt_get("bookworm", work, "download", "prometheus").glob("*.deb")
-        subprocess.run(["dpkg-deb", "-x", package, work / "tree"], check=True)
+        (file,) = downloads.apt_get("bookworm", work, "download", package).glob("*.deb")
+        subprocess.run(["dpkg-deb", "-x", file, work / "tree"], check=True)
         return work / "tree/usr/bin"
 
-    return downloads.cached_folder("prometheus-bookworm", fetch) / name
+    return downloads.cached_folder(f"{package}-bookworm", fetch) / name
 
 
 def promtool(folder, *words):
@@ -60,9 +60,28 @@ class Prometheus:
 
 
 @contextmanager
-def scraping(folder):
-    """Run Prometheus on the files that `monitoring` wrote. Only shorter intervals are added."""
+def node_exporter(folder):
+    """Serve the files `*.prom` of a folder, and yield the job that scrapes them."""
+    address = f"127.0.0.1:{free_port()}"
+    words = (
+        program("prometheus-node-exporter", "prometheus-node-exporter"),
+        "--collector.disable-defaults",
+        "--collector.textfile",
+        f"--collector.textfile.directory={folder}",
+        f"--web.listen-address={address}",
+    )
+    with subprocess.Popen(words, stderr=subprocess.DEVNULL) as process:
+        try:
+            yield {"job_name": "node", "static_configs": [{"targets": [address]}]}
+        finally:
+            process.kill()
+
+
+@contextmanager
+def scraping(folder, *other_jobs):
+    """Run Prometheus on the files that `monitoring` wrote. Only shorter intervals and `other_jobs` are added."""
     config = yaml.safe_load((folder / "prometheus.yml").read_text())
+    config["scrape_configs"] += other_jobs
     (folder / "fast.yml").write_text(
         yaml.safe_dump({**config, "global": {"scrape_interval": "2s", "evaluation_interval": "2s"}})
     )

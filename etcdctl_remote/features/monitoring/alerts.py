@@ -1,7 +1,11 @@
 """The alert rules. Each names the command that helps.
 
-In an expression, `JOB` selects the members' metrics, and `CLUSTER` those that `certs --metrics` and `backup.list --metrics`
-write. `ELECTION` is the election timeout in seconds. In a text, `NODE` stands for the member's name.
+In an expression, `JOB` selects the members' metrics, and `CLUSTER` those that `maintain --metrics` writes into a file.
+`ELECTION` is the election timeout in seconds, and `NOTICE` the result of `notice_days`. In a text, `NODE` stands for the
+member's name.
+
+A rule without data is silent. So each source of metrics has a rule that fires if they are absent, and one that fires if
+they are no longer renewed.
 
 Routine work, such as a rolling restart, must fire no rule. So a rule's `lasting` (Prometheus' `for`) is longer than one
 short event stays visible: for the whole window of a rate, and as a single sample for a minute, by default.
@@ -9,6 +13,8 @@ short event stays visible: for the whole window of a rate, and as a single sampl
 
 from __future__ import annotations
 
+import re
+from collections.abc import Sequence
 from typing import Literal, NamedTuple
 
 from ...desired.inventory.model import ClusterSpec
@@ -32,7 +38,18 @@ FSYNC = quantile("disk_wal_fsync_duration")
 ROUND_TRIP = quantile("network_peer_round_trip_time", "10m")
 QUOTA_USED = "etcd_mvcc_db_total_size_in_bytes{JOB} / etcd_server_quota_backend_bytes{JOB}"
 _VOTERS = "up{JOB} unless on (instance) last_over_time(etcd_server_is_learner{JOB}[1d]) == 1"  # no learners
-_DAY = 86400
+DAY = 86400
+CERTIFICATE_ENDS = "etcdctl_remote_certificate_not_after_timestamp_seconds{CLUSTER}"
+BACKUP_TIMES = "etcdctl_remote_backup_newest_drilled_timestamp_seconds{CLUSTER}"
+_STALE = 2 * 3600  # seconds; cron rewrites the file each hour
+CERTIFICATES_UNCHECKED = (
+    f"time() - etcdctl_remote_certs_last_run_timestamp_seconds{{CLUSTER}} > {_STALE} "
+    "or etcdctl_remote_certs_unreachable_hosts{CLUSTER} > 0"
+)
+BACKUPS_UNCHECKED = (
+    f"time() - etcdctl_remote_backup_last_look_timestamp_seconds{{CLUSTER}} > {_STALE} "
+    "or etcdctl_remote_backup_store_up{CLUSTER} == 0"
+)
 _CHANGES = "etcd_server_leader_changes_seen_total{JOB}"  # counted by each process since its start
 _FLAPPING = f"increase({_CHANGES}[15m]) > 4 and ({_CHANGES} > 5 or increase({_CHANGES}[1h]) > 15)"
 """The condition for a leader that changes too often.
@@ -50,7 +67,7 @@ _GROWING = " and ".join(
 A restore or a new member makes the size jump once. In the long window alone, that would look like growth for hours.
 """
 
-ALERTS = (
+_OF_MEMBERS = (
     Alert(
         name="MemberDown",
         severity="warning",
@@ -172,12 +189,14 @@ ALERTS = (
         summary="the members run different versions",
         command="versions",
     ),
+)
+_OF_CERTIFICATES = (
     Alert(
         name="CertificateExpiring",
         severity="warning",
-        expression=f"min(etcdctl_remote_certificate_not_after_timestamp_seconds{{CLUSTER}}) - time() < 30 * {_DAY}",
+        expression=f"min({CERTIFICATE_ENDS}) - time() < NOTICE * {DAY}",
         lasting="0m",
-        summary="a certificate expires within 30 days",
+        summary="a certificate expires within NOTICE days",
         command="certs",
     ),
     Alert(
@@ -191,7 +210,7 @@ ALERTS = (
     Alert(
         name="CaExpiring",
         severity="warning",
-        expression=f"min(etcdctl_remote_ca_not_after_timestamp_seconds{{CLUSTER}}) - time() < 400 * {_DAY}",
+        expression=f"min(etcdctl_remote_ca_not_after_timestamp_seconds{{CLUSTER}}) - time() < 400 * {DAY}",
         lasting="0m",
         summary="a CA expires within 400 days",
         command="rotate-certs --ca",
@@ -199,16 +218,17 @@ ALERTS = (
     Alert(
         name="CertificatesUnchecked",
         severity="warning",
-        expression="time() - etcdctl_remote_certs_last_run_timestamp_seconds{CLUSTER} > 7200 "
-        "or etcdctl_remote_certs_unreachable_hosts{CLUSTER} > 0",
+        expression=CERTIFICATES_UNCHECKED,
         lasting="1h",
         summary="the cron job that checks the certificates has stopped, or misses a host",
         command="certs",
     ),
+)
+_OF_BACKUPS = (
     Alert(
         name="BackupOld",
         severity="critical",
-        expression="time() - etcdctl_remote_backup_newest_drilled_timestamp_seconds{CLUSTER} "
+        expression=f"time() - {BACKUP_TIMES} "
         "> on (cluster) group_left max by (cluster) (etcdctl_remote_backup_max_age_seconds{CLUSTER})",
         lasting="1h",
         summary="{{ $labels.store }} has no recent backup that passed a test restore",
@@ -217,8 +237,7 @@ ALERTS = (
     Alert(
         name="BackupsUnchecked",
         severity="warning",
-        expression="time() - etcdctl_remote_backup_last_look_timestamp_seconds{CLUSTER} > 7200 "
-        "or etcdctl_remote_backup_store_up{CLUSTER} == 0",
+        expression=BACKUPS_UNCHECKED,
         lasting="1h",
         summary="the cron job that checks the backups has stopped, or cannot read them",
         command="backup.list",
@@ -226,12 +245,45 @@ ALERTS = (
 )
 
 
+def _when_absent(name: str, subject: str, guarded: Sequence[Alert]) -> Alert:
+    """Return the rule that fires if any metric is absent that the `guarded` rules read from the file."""
+    metrics = {metric for alert in guarded for metric in re.findall(r"\w+\{CLUSTER\}", alert.expression)}
+    return Alert(
+        name=name,
+        severity="warning",
+        expression=" or ".join(f"absent({metric})" for metric in sorted(metrics)),
+        lasting="90m",  # longer than the wait for cron's first run
+        summary=f"metrics of the {subject} do not reach Prometheus, so their alerts cannot fire",
+        command="help monitoring",
+    )
+
+
+_CERTIFICATES_ABSENT = _when_absent("CertificateMetricsAbsent", "certificates", _OF_CERTIFICATES)
+_BACKUPS_ABSENT = _when_absent("BackupMetricsAbsent", "backups", _OF_BACKUPS)
+
+
+def alerts_of(cluster: ClusterSpec) -> tuple[Alert, ...]:
+    of_certificates = (*_OF_CERTIFICATES, _CERTIFICATES_ABSENT) if has_certificates(cluster) else ()
+    return (*_OF_MEMBERS, *of_certificates, *_OF_BACKUPS, _BACKUPS_ABSENT)
+
+
+def has_certificates(cluster: ClusterSpec) -> bool:
+    """Whether any port has TLS. An adopted cluster may have none."""
+    return not (cluster.tls.plain_clients and cluster.tls.plain_peers)
+
+
+def notice_days(cluster: ClusterSpec) -> float:
+    """Return how long before its end a certificate needs a person. It was due for renewal with a third of its life left."""
+    return min(30, cluster.pki.leaf_days / 4)
+
+
 def job(cluster: ClusterSpec) -> str:
     return f"etcd-{cluster.name}"
 
 
 def for_cluster(expression: str, cluster: ClusterSpec) -> str:
-    """Replace `JOB`, `CLUSTER` and `ELECTION` (the election timeout) in an expression."""
+    """Replace `JOB`, `CLUSTER`, `ELECTION` and `NOTICE` in an expression or a text."""
+    expression = expression.replace("NOTICE", f"{notice_days(cluster):g}")
     expression = expression.replace("ELECTION", f"{cluster.election_timeout:g}")
     expression = expression.replace("{CLUSTER}", f'{{cluster="{cluster.name}"}}')
     return expression.replace("{JOB}", f'{{job="{job(cluster)}"}}')
@@ -241,7 +293,7 @@ def rules(cluster: ClusterSpec) -> dict[str, object]:
     """Return the content of a rule file."""
 
     def rule(alert: Alert) -> dict[str, object]:
-        summary = alert.summary.replace("NODE", "{{ $labels.node }}")
+        summary = for_cluster(alert.summary, cluster).replace("NODE", "{{ $labels.node }}")
         command = alert.command.replace("NODE", "{{ $labels.node }}")
         return {
             "alert": f"Etcd{alert.name}",
@@ -254,4 +306,4 @@ def rules(cluster: ClusterSpec) -> dict[str, object]:
             },
         }
 
-    return {"groups": [{"name": job(cluster), "rules": list(map(rule, ALERTS))}]}
+    return {"groups": [{"name": job(cluster), "rules": list(map(rule, alerts_of(cluster)))}]}

@@ -1,4 +1,4 @@
-"""The Grafana dashboard: what needs attention first, then load, then the causes of slowness."""
+"""The Grafana dashboard: the tiles of `tiles.py`, then what needs attention, then load, then the causes of slowness."""
 
 from __future__ import annotations
 
@@ -7,10 +7,16 @@ from typing import NamedTuple
 
 from ...desired.inventory.model import ClusterSpec
 from .alerts import FSYNC, QUOTA_USED, ROUND_TRIP, for_cluster, job, quantile
+from .tiles import Tile, tiles_of
 
+GRID = 24  # the width of Grafana's grid
 COLUMNS = 3
-WIDTH = 8  # of a panel, in units of Grafana's grid, which is 24 wide
+WIDTH = GRID // COLUMNS  # of a graph
 HEIGHT = 8
+TILE_HEIGHT = 4
+SOURCE = {"type": "prometheus", "uid": "${source}"}
+UNKNOWN = {"type": "special", "options": {"match": "null+nan", "result": {"text": "unknown", "color": "red"}}}
+"""How a tile shows that it has no value."""
 
 
 class Panel(NamedTuple):
@@ -47,23 +53,13 @@ PANELS = (
 )
 
 
-def dashboard(cluster: ClusterSpec) -> dict[str, object]:
+def dashboard(cluster: ClusterSpec, members: int) -> dict[str, object]:
     """Return the dashboard, for import or provisioning. Its user chooses the data source, the variable `source`."""
-
-    def panel_json(number: int, panel: Panel) -> dict[str, object]:
-        row, column = divmod(number, COLUMNS)
-        return {
-            "id": number + 1,
-            "type": "timeseries",
-            "title": panel.title,
-            "gridPos": {"x": column * WIDTH, "y": row * HEIGHT, "w": WIDTH, "h": HEIGHT},
-            "datasource": {"type": "prometheus", "uid": "${source}"},
-            "fieldConfig": {"defaults": {"unit": panel.unit, "min": 0}, "overrides": []},
-            "targets": [
-                {"refId": "A", "expr": for_cluster(panel.expression, cluster), "legendFormat": "{{node}}"}
-            ],
-        }
-
+    tiles = tiles_of(cluster, members)
+    panels = (
+        *(_tile(cluster, tile, number, len(tiles)) for number, tile in enumerate(tiles)),
+        *(_graph(cluster, panel, number) for number, panel in enumerate(PANELS)),
+    )
     return {
         "uid": f"etcd-{hashlib.sha256(job(cluster).encode()).hexdigest()[:16]}",  # at most 40 characters
         "title": f"etcd {cluster.name}",
@@ -72,5 +68,56 @@ def dashboard(cluster: ClusterSpec) -> dict[str, object]:
         "refresh": "30s",
         "time": {"from": "now-3h", "to": "now"},
         "templating": {"list": [{"name": "source", "type": "datasource", "query": "prometheus"}]},
-        "panels": [panel_json(number, panel) for number, panel in enumerate(PANELS)],
+        "panels": list(panels),
+    }
+
+
+def _tile(cluster: ClusterSpec, tile: Tile, number: int, count: int) -> dict[str, object]:
+    """Describe a tile. It asks only for this moment, because over a range Grafana would show the last known value."""
+    left = GRID * number // count
+    right = GRID * (number + 1) // count
+    steps = [{"value": start, "color": colour} for start, colour in tile.colours]
+    words = [
+        {"type": "range", "options": {"from": start, "to": None, "result": {"text": word, "color": "red"}}}
+        for start, word in tile.words
+    ]
+    style = {
+        "unit": tile.unit,
+        "decimals": 0,
+        "color": {"mode": "thresholds"},
+        "thresholds": {"mode": "absolute", "steps": steps},
+        "mappings": [UNKNOWN, *words],
+    }
+    expression = for_cluster(f"({tile.expression}) or on () vector(NaN)", cluster)
+    return {
+        "id": len(PANELS) + number + 1,  # after the graphs, to which users may have links
+        "type": "stat",
+        "title": tile.title,
+        "gridPos": {"x": left, "y": 0, "w": right - left, "h": TILE_HEIGHT},
+        "datasource": SOURCE,
+        "fieldConfig": {"defaults": style, "overrides": []},
+        "options": {
+            "colorMode": "background",
+            "graphMode": "none",
+            "textMode": "name" if tile.shows_node else "value",
+            "reduceOptions": {"calcs": ["last"]},
+        },
+        "targets": [
+            {"refId": "A", "expr": expression, "legendFormat": "{{node}}", "instant": True, "range": False}
+        ],
+    }
+
+
+def _graph(cluster: ClusterSpec, panel: Panel, number: int) -> dict[str, object]:
+    row, column = divmod(number, COLUMNS)
+    return {
+        "id": number + 1,
+        "type": "timeseries",
+        "title": panel.title,
+        "gridPos": {"x": column * WIDTH, "y": TILE_HEIGHT + row * HEIGHT, "w": WIDTH, "h": HEIGHT},
+        "datasource": SOURCE,
+        "fieldConfig": {"defaults": {"unit": panel.unit, "min": 0}, "overrides": []},
+        "targets": [
+            {"refId": "A", "expr": for_cluster(panel.expression, cluster), "legendFormat": "{{node}}"}
+        ],
     }

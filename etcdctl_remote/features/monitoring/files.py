@@ -34,5 +34,5 @@ def files(
         CONFIG: "\n".join((header(cluster), rule_files, job)),
         TARGETS: json.dumps(targets, indent=1),
         RULES: client_config.as_yaml(rules(cluster)),
-        DASHBOARD: json.dumps(dashboard(cluster), indent=1),
+        DASHBOARD: json.dumps(dashboard(cluster, len(endpoints)), indent=1),
     }

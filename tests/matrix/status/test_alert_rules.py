@@ -6,12 +6,13 @@ that label it belongs to n1.
 
 from __future__ import annotations
 
+import json
 import re
 
 import pytest
 import yaml
 
-from etcdctl_remote.features.monitoring.alerts import ALERTS
+from etcdctl_remote.features.monitoring.alerts import alerts_of
 from etcdctl_remote.features.monitoring.monitoring import write
 from tests.cluster.prometheus import promtool
 from tests.unit.desired.inventories import parse_inventory
@@ -26,6 +27,23 @@ ROUND_TRIP = "etcd_network_peer_round_trip_time_seconds_bucket"
 OURS = "etcdctl_remote_"  # the prefix of the metrics that our tasks write
 ONE_ALERT = [{"labels": "{}", "value": 1}]
 """promtool's samples for a count of one."""
+# The file of a sound cluster, which cron keeps rewriting. promtool's clock starts at 0, and `0+60` follows it.
+CERTIFICATES = {
+    f"{OURS}certificate_not_after_timestamp_seconds": 100 * DAY + MINUTES * 60,
+    f"{OURS}certificate_ok": 1,
+    f"{OURS}ca_not_after_timestamp_seconds": 3000 * DAY,
+    f"{OURS}ca_ok": 1,
+    f"{OURS}certs_last_run_timestamp_seconds": "0+60",
+    f"{OURS}certs_unreachable_hosts": 0,
+}
+BACKUPS = {
+    f"{OURS}backup_store_up": 1,
+    f"{OURS}backup_newest_drilled_timestamp_seconds": 60,
+    f"{OURS}backup_max_age_seconds": DAY,
+    f"{OURS}backup_last_look_timestamp_seconds": "0+60",
+}
+FILE = CERTIFICATES | BACKUPS
+STALE_FILE = {name: 0 if value == "0+60" else value for name, value in FILE.items()}
 
 
 def histogram_between(histogram, low, high):
@@ -86,6 +104,8 @@ CASES = {
         for each in (3600, DAY)
     ),
     "BackupsUnchecked": tuple({f"{OURS}backup_store_up": each} for each in (0, 1)),
+    "CertificateMetricsAbsent": (BACKUPS, CERTIFICATES),
+    "BackupMetricsAbsent": (CERTIFICATES, BACKUPS),
 }
 
 LEADER_CHANGES = "etcd_server_leader_changes_seen_total"
@@ -109,6 +129,16 @@ EVENTS = {
     "two samples without a leader": ("NoLeader", {"etcd_server_has_leader": [1, 0, 0, 1]}, FIRES),
     "a restore of more data": ("DatabaseGrowing", {SIZE: [100] * 240 + [700], **QUOTA}, STAYS_QUIET),
     "a new member gets the data": ("DatabaseGrowing", {SIZE: [1, 1, 700], **QUOTA}, STAYS_QUIET),
+    "the hour before cron's first run": (
+        "BackupMetricsAbsent",
+        {name: ["_"] * 65 + [1] for name in BACKUPS},
+        STAYS_QUIET,
+    ),
+    "a file that is gone for two hours": (
+        "BackupMetricsAbsent",
+        {name: [1] + ["_"] * 120 + [1] for name in BACKUPS},
+        FIRES,
+    ),
     "three minutes of copying": (
         "DiskVerySlow",
         histogram_between(FSYNC, 0.128, 0.256)
@@ -150,7 +180,7 @@ def test_the_configuration_and_its_rules_are_valid(folder):
     promtool(folder, "check", "config", "prometheus.yml")
 
 
-@pytest.mark.parametrize("name", [alert.name for alert in ALERTS])
+@pytest.mark.parametrize("name", [alert.name for alert in alerts_of(CLUSTER)])
 def test_an_alert_fires_only_when_it_should(folder, name):
     count = f'count(ALERTS{{alertname="Etcd{name}", alertstate="firing"}})'
     tests = [
@@ -181,3 +211,76 @@ def test_planned_work_fires_at_no_time_but_a_similar_fault_does(folder, event):
         yaml.safe_dump({"rule_files": ["alerts.yml"], "evaluation_interval": "30s", "tests": [test]})
     )
     promtool(folder, "test", "rules", "test.yml")
+
+
+def assert_at_the_end(folder, inputs, expected):
+    """Check the samples of each expression in `expected`, which are given as their values by their labels."""
+    queries = [
+        {
+            "expr": expression,
+            "eval_time": f"{MINUTES}m",
+            "exp_samples": [{"labels": labels, "value": value} for labels, value in samples.items()],
+        }
+        for expression, samples in expected.items()
+    ]
+    test = {
+        "interval": "1m",
+        "input_series": [series(*item) for item in inputs.items()],
+        "promql_expr_test": queries,
+    }
+    (folder / "test.yml").write_text(
+        yaml.safe_dump({"rule_files": ["alerts.yml"], "evaluation_interval": "5m", "tests": [test]})
+    )
+    promtool(folder, "test", "rules", "test.yml")
+
+
+def assert_firing(folder, file, *names):
+    firing = {f'{{alertname="Etcd{name}"}}': 1 for name in names}
+    assert_at_the_end(
+        folder, {"up": 1, **file}, {'count by (alertname) (ALERTS{alertstate="firing"})': firing}
+    )
+
+
+@pytest.mark.parametrize("lost", FILE)
+def test_the_loss_of_any_one_metric_fires_an_alert(folder, lost):
+    others = {name: value for name, value in FILE.items() if name != lost}
+    assert_firing(folder, others, "BackupMetricsAbsent" if lost in BACKUPS else "CertificateMetricsAbsent")
+
+
+def test_only_a_fresh_file_of_this_cluster_is_quiet(folder):
+    assert_firing(folder, FILE)
+    assert_firing(folder, STALE_FILE, "CertificatesUnchecked", "BackupsUnchecked")
+    of_another = {f'{name} cluster="other"': value for name, value in FILE.items()}
+    assert_firing(folder, of_another, "CertificateMetricsAbsent", "BackupMetricsAbsent")
+
+
+MEMBERS = {
+    **per_member("up", 1, 1, 0),
+    **per_member("etcd_server_is_leader", 0, 1),
+    **per_member(SIZE, 250, 500),
+    **per_member("etcd_server_quota_backend_bytes", 1000, 1000),
+}
+UNKNOWN = {}
+OF_MEMBERS = ({"{}": 2}, {'{node="n2"}': 1}, {"{}": 0.5})
+
+
+@pytest.mark.parametrize(
+    ("inputs", "expected"),
+    [
+        pytest.param(MEMBERS | FILE, (*OF_MEMBERS, {"{}": MINUTES * 60 - 60}, {"{}": 100}), id="all known"),
+        pytest.param(MEMBERS | STALE_FILE, (*OF_MEMBERS, UNKNOWN, UNKNOWN), id="cron has stopped"),
+        pytest.param(
+            MEMBERS | FILE | {f'{OURS}backup_store_up store="nas"': 0, f"{OURS}certs_unreachable_hosts": 1},
+            (*OF_MEMBERS, UNKNOWN, UNKNOWN),
+            id="a location and a host are not read",
+        ),
+        pytest.param({}, (UNKNOWN, {'{node="none"}': 0}, UNKNOWN, UNKNOWN, UNKNOWN), id="no metrics"),
+    ],
+)
+def test_a_tile_has_a_number_only_while_it_is_known(folder, inputs, expected):
+    panels = json.loads((folder / "dashboard.json").read_text())["panels"]
+    tiles = [panel["targets"][0]["expr"] for panel in panels if panel["type"] == "stat"]
+    numbers = {
+        f"({tile}) > -Inf": samples for tile, samples in zip(tiles, expected, strict=True)
+    }  # drops NaN
+    assert_at_the_end(folder, inputs, numbers | {f"count({tile})": {"{}": 1} for tile in tiles})

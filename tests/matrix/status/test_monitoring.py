@@ -7,13 +7,15 @@ enough to fire. The second argument of `until` is what a timeout reports.
 from __future__ import annotations
 
 import json
+import re
 from functools import partial
 
 import pytest
+import yaml
 
 from etcdctl_remote.features.lab.hosts import execute
 from tests import waiting
-from tests.cluster import drive, prometheus
+from tests.cluster import drive, prometheus, saved_cluster
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -22,19 +24,26 @@ until = partial(waiting.until, pause=1.0)
 FILL = "head -c 300000 /dev/urandom | base64 >/run/etcd-value; while etcdctl.sh put big </run/etcd-value; do :; done"
 
 
+ABSENT = {"EtcdCertificateMetricsAbsent", "EtcdBackupMetricsAbsent"}
+UNCHECKED = {"EtcdCertificatesUnchecked", "EtcdBackupsUnchecked"}
+
+
+def queries_of(folder, kind):
+    panels = json.loads((folder / "dashboard.json").read_text())["panels"]
+    return [panel["targets"][0]["expr"] for panel in panels if panel["type"] == kind]
+
+
 def assert_dashboard_filled_and_no_alert(server, folder):
     until(lambda: server.values("up") == ["1"] * 3, lambda: server.get("targets"))
-    queries = [
-        panel["targets"][0]["expr"] for panel in json.loads((folder / "dashboard.json").read_text())["panels"]
-    ]
+    queries = queries_of(folder, "timeseries")
 
     def incomplete_queries():
         return [query for query in queries if len(server.values(query)) != 3]  # one series for each member
 
     until(lambda: not incomplete_queries(), incomplete_queries)
     assert server.alerts() == {}
-    # The lab shares one busy disk, so alerts of slowness may be pending.
-    assert [name for name, _ in server.alerts("pending") if "Slow" not in name] == []
+    # The lab shares one busy disk, so alerts of slowness may be pending. Nothing serves the file of metrics here.
+    assert {name for name, _ in server.alerts("pending") if "Slow" not in name} == ABSENT
 
 
 def test_a_port_without_tls_needs_no_certificate(lab_factory, tmp_path):
@@ -94,3 +103,57 @@ def test_four_rolling_restarts_raise_no_alert_but_a_leader_that_keeps_changing_d
         for node in lab.nodes * 2:
             drive.must(lab, "move-leader", "--to", node.name, "-y")
         until(lambda: ("EtcdLeaderChanges", None) in server.alerts("pending"), server.alerts)
+
+
+def fire_at_once(rule_file, names):
+    """Take away the hours for which these rules wait, which `test_alert_rules.py` tests. Return all expressions."""
+    content = yaml.safe_load(rule_file.read_text())
+    (group,) = content["groups"]
+    for rule in group["rules"]:
+        if rule["alert"] in names:
+            rule["for"] = "0m"
+    rule_file.write_text(yaml.safe_dump(content))
+    return [rule["expr"] for rule in group["rules"]]
+
+
+def test_alerts_fire_while_the_file_of_metrics_is_absent_or_stale_and_else_every_rule_has_data(
+    lab3, tmp_path
+):
+    saved_cluster.restore(lab3)
+    drive.must(lab3, "monitoring", "--out", str(tmp_path))
+    drive.must(lab3, "certs.issue", "--kind", "prometheus", "--out", str(tmp_path))
+    expressions = fire_at_once(tmp_path / "alerts.yml", ABSENT | UNCHECKED)
+    file = tmp_path / "etcd.prom"
+    with prometheus.node_exporter(tmp_path) as job, prometheus.scraping(tmp_path, job) as server:
+
+        def await_only(names):
+            until(lambda: {name for name, _ in server.alerts()} == names, server.alerts)
+
+        def tiles():
+            return [value for query in queries_of(tmp_path, "stat") for value in server.values(query)]
+
+        await_only(ABSENT)
+        assert tiles()[3:] == ["NaN", "NaN"]
+
+        drive.must(lab3, "backup")
+        drive.must(lab3, "certs", "--metrics", str(tmp_path / "certs.prom"))
+        drive.must(lab3, "backup.list", "--metrics", str(file))
+        await_only(set())
+        # etcd has a series for an alarm only once it was raised.
+        selectors = set(re.findall(r"\w+\{.*?\}", " ".join(expressions)))
+        empty = [each for each in selectors if not server.values(each) and "server_alarms" not in each]
+        assert empty == []
+        members, leader, quota, age, days = map(float, tiles())
+        assert (members, leader) == (3, 1)
+        assert 0 < quota < 0.8
+        assert 0 < age < 600
+        assert 300 < days < 366
+
+        # The file as it is three hours after cron's last run.
+        last_run = re.compile(r"^(\w+_last_(?:run|look)_\S+) (\d+)$", re.M)
+        for each in tmp_path.glob("*.prom"):
+            each.write_text(
+                last_run.sub(lambda line: f"{line[1]} {int(line[2]) - 3 * 3600}", each.read_text())
+            )
+        await_only(UNCHECKED)
+        assert tiles()[3:] == ["NaN", "NaN"]

@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 
 import pytest
 import yaml
 
+from etcdctl_remote.desired.inventory.model import TlsSpec
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.features.monitoring.alerts import ALERTS
+from etcdctl_remote.features.monitoring.alerts import alerts_of
 from etcdctl_remote.features.monitoring.monitoring import write
 from etcdctl_remote.tasks import namespace
 from tests.unit.desired.inventories import parse_inventory
 
 
-@pytest.mark.parametrize("alert", ALERTS, ids=lambda alert: alert.name)
+@pytest.mark.parametrize("alert", alerts_of(parse_inventory()), ids=lambda alert: alert.name)
 def test_an_alert_names_a_real_command(alert):
     task, *words = alert.command.split()
     # Invoke has one parser context for each task. It lists the task's flags.
@@ -53,3 +55,33 @@ def test_only_our_own_files_are_replaced(tmp_path, name):
     with pytest.raises(Refused, match="was not written for"):
         write(parse_inventory(), tmp_path)
     assert [path.read_text() for path in tmp_path.glob("*.*")] == ["theirs"]
+
+
+def test_the_first_row_of_the_dashboard_has_the_limits_of_this_cluster(tmp_path):
+    write(parse_inventory(extra="backup: {max_age: 6h}\npki: {leaf_days: 10}\n"), tmp_path)
+    panels = json.loads((tmp_path / "dashboard.json").read_text())["panels"]
+    row = [panel for panel in panels if panel["gridPos"]["y"] == 0]
+    colours = {
+        panel["title"]: [
+            tuple(step.values()) for step in panel["fieldConfig"]["defaults"]["thresholds"]["steps"]
+        ]
+        for panel in row
+    }
+    assert colours == {
+        "Members up, of 3": [(None, "red"), (2, "orange"), (3, "green")],
+        "Leader": [(None, "red"), (1, "green")],
+        "Quota, fullest member": [(None, "green"), (0.8, "orange"), (0.95, "red")],
+        "Age of the backup": [(None, "green"), (6 * 3600, "red")],
+        "Days of the certificates": [(None, "red"), (0.625, "orange"), (2.5, "green")],
+    }
+    assert sum(panel["gridPos"]["w"] for panel in row) == 24
+    assert len({panel["id"] for panel in panels}) == len(panels)
+    assert "a certificate expires within 2.5 days" in (tmp_path / "alerts.yml").read_text()
+
+
+def test_a_cluster_without_tls_is_not_asked_for_certificates(tmp_path):
+    write(replace(parse_inventory(), tls=TlsSpec(clients="off", peers="off")), tmp_path)
+    for name in ("alerts.yml", "dashboard.json"):
+        text = (tmp_path / name).read_text()
+        assert "etcdctl_remote_backup" in text
+        assert "certificate" not in text
