@@ -57,15 +57,16 @@ def restore(
     """Restore some keys, or the whole cluster.
 
     With --prefix, --key or --namespace, it creates the keys that are missing.
-    No member stops, and all other keys stay. Kubernetes' objects come back in
-    an order that its controllers accept, and are checked again after 30 s.
+    Without --from and --revision, it takes them from just before their deletion,
+    or else from a backup. No member stops, and all other keys stay. Kubernetes'
+    objects come back in order, and are checked again after 30 s.
 
-    Without them, the cluster loses everything written after the backup. Works
+    Otherwise, the cluster loses everything written after the backup. Works
     on the same hosts or on blank ones. The backup is checked and prepared
     before any member stops. The current data is moved aside; if a majority of
     the members had data, --undo puts it back. You must type the cluster's name.
 
-    Example: `etcdctl-remote restore --from latest --prefix /app/`
+    Example: `etcdctl-remote restore --prefix /app/`
     """
     selects_keys = bool(prefix or key or namespace)
     if selects_keys or revision or overwrite:
@@ -75,13 +76,9 @@ def restore(
             "--revision and --overwrite need --prefix, --key or --namespace": not selects_keys,
             "--namespace cannot be used with --prefix or --key": namespace and (prefix or key),
             "give one --namespace at a time": len(namespace) > 1,
-            "give either --from or --revision": bool(from_) == bool(revision),
+            "give either --from or --revision": from_ and revision,
         }
-        example = (
-            "`restore --from latest --namespace shop`"
-            if namespace
-            else "`restore --from latest --prefix /app/`"
-        )
+        example = "`restore --namespace shop`" if namespace else "`restore --prefix /app/`"
         for mistake, applies in mistakes.items():
             if applies:
                 raise UsageError(mistake, f"for example {example}")
@@ -103,7 +100,8 @@ def restore(
     else:
         raise UsageError(
             "restore needs a backup",
-            "give --from latest, --from FILE or --from sftp://…; to undo the last restore, give --undo",
+            "for deleted keys, give --prefix, --key or --namespace. To replace all data, give --from latest, --from FILE "
+            "or --from sftp://…; to undo the last restore, give --undo",
         )
 
 
@@ -170,7 +168,7 @@ def _restore_keys(
     foreign: bool,
     overwrite: bool,
 ) -> None:
-    """Restore some keys. `source` names a backup, or is a revision in the cluster's own history."""
+    """Restore some keys. `source` names a backup, or is a revision in the cluster's own history; with 0 the task chooses."""
     from ..features.backups.fetch_from_host import local_snapshot
     from ..features.recovery.key_source import KeyRequest
     from ..features.recovery.restore_keys import describe_success, restore_keys
@@ -190,15 +188,15 @@ def _restore_keys(
             snapshot = local_snapshot(session, chosen, dry_run=consent.dry_run)
             return restore_keys(session, consent, KeyRequest(keys, snapshot, overwrite))
 
-        name = f"revision {chosen}" if isinstance(chosen, int) else chosen.name
+        if isinstance(chosen, int):
+            name = f"revision {chosen}" if chosen else "before the deletion"
+            origin = Ending.of("restore", revision=chosen)
+        else:
+            name = chosen.name
+            origin = Ending.of("restore", from_=_lasting_name(str(source), name))
         journal_flags = {"from": name, "overwrite": overwrite}
         on_success = functools.partial(describe_success, keys)
-        origin = (
-            ("revision", str(chosen))
-            if isinstance(chosen, int)
-            else ("from", _lasting_name(str(source), name))
-        )
-        policy = upkeep_policy("restore keys", replace(ending, flags=(origin, *ending.flags)))
+        policy = upkeep_policy("restore keys", replace(ending, flags=(*origin.flags, *ending.flags)))
         run_and_report(policy, put_back, flags, on_success, journal_flags=journal_flags)
 
 

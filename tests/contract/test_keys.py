@@ -14,6 +14,7 @@ import pytest
 from etcdctl_remote.errors import Damaged
 from etcdctl_remote.etcd.files.revisions import Revisions
 from etcdctl_remote.features.auth import admin
+from etcdctl_remote.features.recovery.deletions import find_deletions
 from etcdctl_remote.features.recovery.key_source import keys_in_backup
 from etcdctl_remote.features.status.usage import usage
 from etcdctl_remote.observed.data import keys
@@ -122,6 +123,32 @@ def test_keys_are_written_exactly_and_read_from_a_snapshot_as_etcd_has_them(prog
         )
         assert measured.other < 0.02 * measured.size
         assert measured.free > MAX_WRITE_BYTES  # the pages of /large
+
+
+@pytest.mark.parametrize("version", FOR_TESTS)
+def test_deletions_are_found_in_a_snapshot_and_the_revision_before_each_has_its_keys(
+    programs, tmp_path, version
+):
+    with running_member(programs(version), tmp_path, version) as etcd:
+        connect = partial(admin.connect_as_node, etcd.session([]), "n1", keys.LARGEST_ANSWER)
+        write(connect, [KeyValue(key, b"1") for key in (b"/old", b"/a/1", b"/a/2", b"/a/3", b"/b", b"/c")])
+        etcd.etcdctl("del", "/old")
+        etcd.etcdctl("put", "/b", "2")
+        start = status_of(etcd)["header"]["revision"]
+        etcd.etcdctl("compact", "--physical", str(start))
+        etcd.etcdctl("del", "--prefix", "/a/")
+        etcd.etcdctl("del", "/b")
+        with closing(connect()) as member:  # a lock comes and goes
+            member.ask("/v3/lease/grant", {"ID": 7, "TTL": 600})
+            member.ask("/v3/kv/put", {"key": to_base64(b"/lock"), "lease": 7})
+            member.ask("/v3/lease/revoke", {"ID": 7})
+        etcd.etcdctl("del", "/c")
+
+        revisions = Revisions(save_snapshot(etcd, tmp_path / "history.db"))
+        at_once, series = find_deletions(revisions, are_apart=lambda earlier, later: False)
+        assert (revisions.compacted, at_once.before, at_once.size, series.size) == (start, start, 3, 2)
+        assert sorted(read(connect, at_once.before)) == [b"/a/1", b"/a/2", b"/a/3", b"/b", b"/c"]
+        assert values(read(connect, series.before).values()) == {b"/b": b"2", b"/c": b"1"}
 
 
 @pytest.mark.long

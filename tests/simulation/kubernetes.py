@@ -25,12 +25,14 @@ from etcdctl_remote.features.backups.fetch import FetchedBackup
 from etcdctl_remote.features.backups.locations.folder import Folder
 from etcdctl_remote.features.backups.salvage.bbolt_writer import write_database
 from etcdctl_remote.features.backups.stored.listing import store_manifest
+from etcdctl_remote.features.backups.stored.provenance import sign_manifest
 from etcdctl_remote.features.backups.stored.raw_database import append_checksum
 from etcdctl_remote.features.recovery.key_source import KeyRequest
 from etcdctl_remote.features.recovery.kubernetes.places import NamespaceKeys
 from etcdctl_remote.features.recovery.restore_keys import restore_keys
 from etcdctl_remote.observed.data.keys import Selection, to_base64
 from etcdctl_remote.plan.step import ignore_progress
+from etcdctl_remote.plan.steps import snapshot
 from etcdctl_remote.plan.steps.keys import WriteKeys
 from tests.simulation.cluster import ClusterWorld, Crash
 from tests.simulation.consent import unattended_consent
@@ -45,6 +47,7 @@ class KeyState(NamedTuple):
     value: bytes
     mod_revision: int
     create_revision: int
+    lease: int = 0
 
 
 class KubeEtcd:
@@ -53,6 +56,7 @@ class KubeEtcd:
     def __init__(self):
         self.history = [{}, {}]
         """For each revision, the `KeyState` of each key. An empty etcd is at revision 1."""
+        self.compacted = 0
         self.by_value = {}
         """The object that each stored value encodes. The controllers can read it even if the value is encrypted."""
         self.transactions = []
@@ -83,15 +87,36 @@ class KubeEtcd:
         endpoints = [each.but(kind="Endpoints") for each in objects if each.kind == "Service"]
         self.commit(dict.fromkeys(each.key for each in (*objects, *endpoints)))
 
-    def commit(self, values):
+    def commit(self, values, lease=0):
         """Add a revision with these values, by key. None deletes a key."""
         revision = len(self.history)
         keys = dict(self.history[-1])
         for key, value in values.items():
             old = keys.pop(key, None)
             if value is not None:
-                keys[key] = KeyState(value, revision, old.create_revision if old else revision)
+                keys[key] = KeyState(value, revision, old.create_revision if old else revision, lease)
         self.history.append(keys)
+
+    @property
+    def revision(self):
+        return len(self.history) - 1
+
+    def compact(self):
+        self.compacted = self.revision
+
+    def save(self, path):
+        """Write a snapshot, with the history since the last compaction."""
+        base = self.history[self.compacted]
+        writes = sorted((state.mod_revision, key, state) for key, state in base.items())
+        for number in range(self.compacted + 1, len(self.history)):
+            old, new = self.history[number - 1 : number + 1]
+            writes += [
+                (number, key, new.get(key)) for key in sorted({*old, *new}) if old.get(key) != new.get(key)
+            ]
+        rows = (_row(sub, *write) for sub, write in enumerate(writes))
+        meta = [(b"scheduledCompactRev", b"%s_%s" % (self.compacted.to_bytes(8), bytes(8)))]
+        write_database(path, {b"key": rows, b"meta": meta})
+        append_checksum(path)
 
     def ask(self, path, body):
         return self._range(body) if path == "/v3/kv/range" else self._transaction(body)
@@ -100,6 +125,8 @@ class KubeEtcd:
         """Nothing is open."""
 
     def _range(self, body):
+        if 0 < body["revision"] < self.compacted:
+            raise ConnectionError("etcdserver: mvcc: required revision has been compacted")
         keys = self.history[body["revision"] or -1]  # revision 0 asks for the newest
         start, end = b64decode(body["key"]), b64decode(body["range_end"])
         matching = sorted(key for key in keys if start <= key and (key < end or end == b"\0"))
@@ -109,6 +136,7 @@ class KubeEtcd:
                 "value": to_base64(keys[key].value),
                 "mod_revision": keys[key].mod_revision,
                 "create_revision": keys[key].create_revision,
+                "lease": keys[key].lease,
             }
             for key in matching[: body["limit"]]
         ]
@@ -190,6 +218,14 @@ class KubeEtcd:
         return [each.but(life="made by a controller") for each in defaults if each.key not in objects]
 
 
+def _row(sub, number, key, state):
+    """Return etcd's row: the revision as MAIN_SUB, and a KeyValue whose field 1 is the key, 5 the value and 6 the lease."""
+    name = b"%s_%s" % (number.to_bytes(8), sub.to_bytes(8))
+    if state is None:
+        return name + b"t", message({1: key})
+    return name, message({1: key, 5: state.value} | ({6: state.lease} if state.lease else {}))
+
+
 @dataclass
 class KeyWorld(ClusterWorld):
     def _do(self, step):
@@ -219,23 +255,20 @@ class Kubernetes:
         self.etcd.control()
         return self.backup()
 
-    def backup(self):
-        """Store a backup in the inventory's location."""
+    def backup(self, **fields):
+        """Store a backup in the inventory's location. `fields` are those of its manifest."""
         folder = Folder(self.deployment.cluster.source.with_name("backups"))
         folder.path.mkdir(exist_ok=True)
         record = manifest(NOW - timedelta(days=400, hours=-next(self._hours)))
+        (cluster_id,) = self.deployment.session().observe().cluster_ids
+        content = replace(record.content, revision=self.etcd.revision, keys=len(self.etcd.history[-1]))
+        record = replace(record, **{"cluster_id": cluster_id, "content": content, **fields})
         path = folder.path / record.name
-        rows = (
-            # etcd's row: the revision as MAIN_SUB, and a KeyValue whose field 1 is the key and 5 the value.
-            (b"%s_%s" % (number.to_bytes(8), bytes(8)), message({1: key, 5: state.value}))
-            for number, (key, state) in enumerate(self.etcd.history[-1].items(), 1)
-        )
-        write_database(path, {b"key": rows})
-        append_checksum(path)
+        self.etcd.save(path)
         size, digest = path.stat().st_size, sha256(path.read_bytes()).hexdigest()
-        store_manifest(
-            folder, replace(record, size=size, sha256=digest, stored_size=size, stored_sha256=digest)
-        )
+        record = replace(record, size=size, sha256=digest, stored_size=size, stored_sha256=digest)
+        signer = self.deployment.session().certs.store().ensure_backup_signer(needs_certificates=False)
+        store_manifest(folder, sign_manifest(record, signer))
         return FetchedBackup(path, record.name)
 
     def contents(self, namespace="shop"):
@@ -250,8 +283,10 @@ class Kubernetes:
         self.etcd.delete(*self.contents(namespace).values())
 
     def restore(self, source, wanted="shop", *, overwrite=False, **consent):
-        """Restore keys from the backup `source`. `wanted` is a namespace, or a prefix in bytes."""
-        selection = NamespaceKeys(wanted.encode()) if isinstance(wanted, str) else Selection((wanted,))
+        """Restore a namespace, a prefix in bytes or a Selection, from a backup or a revision; with 0 the task chooses."""
+        selection = NamespaceKeys(wanted.encode()) if isinstance(wanted, str) else wanted
+        if isinstance(wanted, bytes):
+            selection = Selection((wanted,))
         self.etcd.unseen = []
         unattended = unattended_consent(self.deployment.shown, **consent)
         session = self.deployment.session()
@@ -272,4 +307,5 @@ def add_kubernetes(deployment, monkeypatch):
     )
     kubernetes = Kubernetes(deployment)
     monkeypatch.setattr(admin, "connect_as_node", lambda session, node, limit: kubernetes.etcd)
+    monkeypatch.setattr(snapshot, "fetch", lambda host, client, path, sent, size: kubernetes.etcd.save(path))
     return kubernetes

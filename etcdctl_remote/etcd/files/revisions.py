@@ -90,6 +90,8 @@ class Revisions:
         """Bytes of free pages, once all revisions are read."""
         self.last = 0
         """The number of the last revision, once all are read."""
+        self.compacted = 0
+        """The revision of the last compaction, once all are read."""
         self.current = 1
         """The revision that etcd reports, once all are read. It exceeds `last` if the last deletions are compacted."""
 
@@ -120,11 +122,11 @@ class Revisions:
                         yield _revision(entry, previous_name)
                     previous_name = entry_name
                 elif (bucket, entry_name) == _COMPACTED:
-                    self.current = int.from_bytes(value[:8])  # the revision of the last compaction
+                    self.compacted = int.from_bytes(value[:8])
             self.last = max(self.last, int.from_bytes(previous_name[:8]))
         if not has_keys:
             raise Malformed("it has no bucket for keys")
-        self.current = max(self.current, self.last)
+        self.current = max(self.current, self.compacted, self.last)
         self.free = self._path.stat().st_size - database.used
 
 

@@ -14,7 +14,7 @@ from ...engine.session.session import Session
 from ...errors import Problem, split_answers
 from ...observed.data.copies import AFTER_LOSS, CopyKind, DataCopy
 from ...observed.state import ClusterState
-from .fetch import Fetcher
+from .fetch import FetchedBackup, Fetcher
 from .locations.open import open_backup_store, open_backup_stores
 from .locations.store import Sent
 from .locations.timer_folder import TimerFolder, read_timer_folder
@@ -52,22 +52,23 @@ def add_backup_for_log_gap(
     for copy in sorted(bases, key=lambda copy: copy.revision or 0, reverse=True)[:MAX_BASES_TRIED]:
         try:
             with single_stage(session, f"fetch and check {copy.name}") as sent:
-                add_backup(findings, fetch_copy(session, copy, folder, sent), sent)
+                add_backup(findings, fetch_copy(session, copy, folder, sent).path, sent)
         except Problem as problem:
             session.ui.warn(f"{copy.name} could bring back more data, but cannot be used: {problem.what}")
         else:
             return
 
 
-def fetch_copy(session: Session, copy: DataCopy, folder: Path, sent: Sent) -> Path:
+def fetch_copy(session: Session, copy: DataCopy, folder: Path, sent: Sent) -> FetchedBackup:
     """Fetch and check one of the listed backups."""
     cluster = session.cluster
     if copy.kind is CopyKind.BACKUP:
         stores = open_backup_stores(cluster, session.ui.password)
-        return Fetcher(cluster, stores, folder, sent).take(copy.name).path
+        return Fetcher(cluster, stores, folder, sent).take(copy.name)
     node, _, name = copy.name.partition(":")  # a timer's backup is named NODE:NAME
     timer = read_timer_folder(session.fleet.hosts[node], schedule.folder(cluster))
-    return Fetcher(cluster, [store_of_one_backup(session, timer, node, name)], folder, sent).take(name).path
+    fetcher = Fetcher(cluster, [store_of_one_backup(session, timer, node, name)], folder, sent)
+    return replace(fetcher.take(name), name=copy.name)
 
 
 def store_of_one_backup(session: Session, timer: TimerFolder, node: str, name: str) -> TimerFolder:

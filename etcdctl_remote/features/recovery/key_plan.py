@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 
-from ...errors import UsageError
 from ...observed.data.keys import Keys, KeyValue, Selection
 from ...plan.step import Fact, Plan, Stage, Step
 from ...plan.steps.keys import WriteKeys
@@ -38,18 +37,14 @@ class KeyPlanner:
     patroni_keys: Collection[bytes] = ()  # never written: they could change PostgreSQL's primary
 
     def plan(self) -> Plan:
-        if not self.former:
-            raise UsageError(
-                f"{self.request.origin} has none of these keys; nothing was changed",
-                "check the spelling, or choose an earlier revision or a backup from `backup.list`",
-            )
         wanted = self.request.wanted
-        plan = self._of_keys(wanted) if isinstance(wanted, Selection) else self._of_namespace(wanted)
+        plan = self._of_keys() if isinstance(wanted, Selection) else self._of_namespace(wanted)
+        plan = replace(plan, notes=(*self.request.reasons, *plan.notes))
         source = self.request.source
         plan = plan.with_notes(source.notes if isinstance(source, FetchedBackup) else ())
         return plan.with_dangers(self._dangers(plan) if plan else ())  # a plan without steps is false
 
-    def _of_keys(self, selection: Selection) -> Plan:
+    def _of_keys(self) -> Plan:
         changed = self._changed_keys()  # missing, or with another value
         allowed = [key for key in changed if not self._is_leased(key) and key not in self.patroni_keys]
         chosen = [key for key in allowed if self.request.overwrite or key not in self.present]
@@ -62,7 +57,7 @@ class KeyPlanner:
         plan = Plan(
             f"restore keys from {self.request.origin}",
             (Stage("Write the keys", self._steps(chosen)),),
-            (Fact(counts), *self._unmatched_notes(selection), *self._left_out_notes(changed, differing)),
+            (Fact(counts), *self._left_out_notes(changed, differing)),
             if_empty="the notes say which keys were left out" if changed else "no key is missing",
         )
         missing, present = self._missing_and_present(chosen)
@@ -106,14 +101,6 @@ class KeyPlanner:
     def _to_write(self, key: bytes) -> KeyValue:
         """Return a former key with the revision that it must still have in the cluster; 0 if it must still be missing."""
         return replace(self.former[key], modified=self.present[key].modified if key in self.present else 0)
-
-    def _unmatched_notes(self, selection: Selection) -> Iterator[str]:
-        absent = [key for key in selection.keys if key not in self.former]
-        for prefix in selection.prefixes:
-            if not any(key.startswith(prefix) for key in self.former):
-                absent.append(prefix)
-        if absent:
-            yield f"{self.request.origin} has nothing for {list_keys(absent)}: check the spelling"
 
     def _left_out_notes(self, changed: Collection[bytes], differing: Collection[bytes]) -> Iterator[str]:
         if differing and not self.request.overwrite:

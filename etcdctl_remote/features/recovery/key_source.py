@@ -16,6 +16,7 @@ from ...etcd.files.revisions import Revisions
 from ...observed.data import keys
 from ...observed.data.keys import Keys, KeyValue, Selection
 from ...values import untrusted
+from ...values.ending import Ending
 from ...values.quantities import size
 from ..auth import admin
 from ..backups.fetch import FetchedBackup
@@ -30,11 +31,15 @@ OVERHEAD_PER_KEY = 300
 ALL_NAMESPACES = Selection(NAMESPACE_FOLDERS)
 _LONGER_PREFIXES = "choose longer prefixes with `--prefix`, and run the task for each"
 _REVISION_ERRORS = {
-    "required revision has been compacted": "was compacted; take the keys from a backup, with `--from latest`",
+    "required revision has been compacted": "was compacted; run again without `--revision`, to look for a backup",
     "required revision is a future revision": "has not been reached yet",
 }
 
 _T = TypeVar("_T")
+
+
+class TooManyKeys(Refused):
+    """The keys do not fit into the memory of one run."""
 
 
 @dataclass(frozen=True)
@@ -43,13 +48,31 @@ class KeyRequest:
 
     wanted: Selection | NamespaceKeys
     source: FetchedBackup | int
+    """0 if the task is to choose it."""
     overwrite: bool = False
     may_be_foreign: bool = False
     """Whether another Kubernetes cluster may have written the source. This is known once the source is read."""
+    reasons: tuple[str, ...] = ()
+    """The plan's notes on a source that the task has chosen."""
 
     @property
     def origin(self) -> str:
         return f"revision {self.source}" if isinstance(self.source, int) else self.source.name
+
+    def command(self, source: str | int) -> str:
+        """Return the same command for this backup or revision, in backticks."""
+        wanted = self.wanted
+        if isinstance(wanted, Selection):
+            selection = {"prefix": _as_typed(wanted.prefixes), "key": _as_typed(wanted.keys)}
+        else:
+            selection = {"namespace": _as_typed([wanted.name])}
+        origin = {"revision" if isinstance(source, int) else "from": source}
+        foreign = "from" in origin and isinstance(self.source, FetchedBackup) and self.source.foreign
+        return f"`{Ending.of('restore', **origin, **selection, foreign=foreign, overwrite=self.overwrite)}`"
+
+
+def _as_typed(names: Iterable[bytes]) -> list[str]:
+    return [untrusted.key(name, most=len(name)) for name in names]
 
 
 @dataclass(frozen=True)
@@ -170,7 +193,7 @@ def collect(entries: Iterable[KeyValue], hint: str = _LONGER_PREFIXES) -> Keys:
         total_bytes += bytes_needed([entry])
         if total_bytes > MAX_MEMORY_BYTES:
             message = f"the selected keys take more than {size(MAX_MEMORY_BYTES)}"
-            raise Refused(message, hint)
+            raise TooManyKeys(message, hint)
     return by_key
 
 

@@ -3,6 +3,7 @@
 Dangers, and what is done about them:
 
 - A client may write a key after the plan was made. Each write is a transaction that then fails.
+- Keys that were deleted on purpose could come back. Unless a source is named, only the last deletion is undone.
 - A newer value is lost if it is replaced. That needs `overwrite`, and a confirmation with the cluster's name.
 - A key with a lease, such as a lock, would come back without it and never expire. It is left out.
 - An old key of Patroni's, such as a request for a switchover, could change PostgreSQL's primary. It is left out.
@@ -21,15 +22,16 @@ from dataclasses import replace
 from ...desired.inventory.model import ClusterSpec
 from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout.observe_members import observe_members
+from ...engine.session.cache import work_folder
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
-from ...errors import Failed, Refused, mark_unchanged
+from ...errors import Failed, Refused, UsageError, mark_unchanged
 from ...observed.clients import patroni
 from ...observed.clients.patroni import Scopes
 from ...observed.data.keys import Keys, Selection
 from ...observed.data.quota import advise_raising, running_quota
 from ...observed.state import ClusterState
-from ...plan.step import Plan
+from ...plan.step import Fact, Plan
 from ...plan.steps.keys import WriteKeys, WriteResults
 from ...values.codes import Coded
 from ...values.quantities import size
@@ -41,7 +43,17 @@ from .key_source import FormerKeys, KeyReader, KeyRequest, bytes_needed, digests
 from .kubernetes.naming import Naming
 from .kubernetes.places import NamespaceKeys
 from .kubernetes.second_look import WAIT, ExcusedNote, SecondLook
-from .kubernetes.source_checks import ObjectOrigin, check_same_cluster, find_origin, require_namespace
+from .kubernetes.source_checks import (
+    ObjectOrigin,
+    check_same_cluster,
+    describe_missing_namespace,
+    find_origin,
+)
+from .source_search import Source, SourceSearch
+
+_CHOOSES_ITSELF = Fact(
+    "without `--from` and `--revision`, the task looks for the last deletion of these keys"
+)
 
 
 def restore_keys(
@@ -53,7 +65,7 @@ def restore_keys(
         refuse_other_cluster(cluster, request.source)
     state = observe_members(session)
     member = KeyReader(session, state.leader if state.leader in state.serving else min(state.serving))
-    former = read_former(request, member)
+    request, former = _read_source(request, member, state)
     if isinstance(request.source, int):
         _refuse_disputed(session, request.source, former, set(state.serving) - {member.node})
     results = WriteResults()
@@ -78,18 +90,48 @@ def restore_keys(
     return plan.with_notes(excused)
 
 
+def _read_source(request: KeyRequest, member: KeyReader, state: ClusterState) -> Source:
+    if request.source:
+        return request, read_former(request, member)
+    with work_folder() as folder:
+        return SourceSearch(request, member, state, folder).choose()
+
+
 def _plan(
     request: KeyRequest, former: FormerKeys, member: KeyReader, state: ClusterState, step: WriteKeys
 ) -> Plan:
     origin = find_origin(request, former, member.objects)
     foreign_warning = check_same_cluster(request, origin)
     request = replace(request, may_be_foreign=origin is not ObjectOrigin.THIS_CLUSTER)
-    require_namespace(request, former, member, state)
+    absent_notes = _require_keys(request, former, member, state)
     patroni_keys = _patroni_keys(member.session, request, former)
     present = digests(member.read(former.selection))
     planner = KeyPlanner(request, former.entries, former.objects, present, step, member.objects, patroni_keys)
-    plan = planner.plan()
-    return plan.then(foreign_warning) if plan else plan
+    plan = planner.plan().with_notes(absent_notes)
+    if plan:
+        return plan.then(foreign_warning)
+    return plan if request.reasons else plan.with_notes([_CHOOSES_ITSELF])
+
+
+def _require_keys(
+    request: KeyRequest, former: FormerKeys, member: KeyReader, state: ClusterState
+) -> list[str]:
+    """Fail if the source has none of the keys, and return a note if it lacks some. Both name a source that has them."""
+    absent = request.wanted
+    if isinstance(absent, NamespaceKeys):
+        lack = describe_missing_namespace(request.origin, absent, former)
+    else:
+        absent = absent.without_any_of(former.entries)
+        names = (*absent.prefixes, *absent.keys)
+        lack = f"{request.origin} has nothing for {list_keys(names)}" if names else ""
+    if not lack:
+        return []
+    member.session.ui.tell(lack)  # the search may be long
+    with work_folder() as folder:
+        advice = SourceSearch(replace(request, wanted=absent), member, state, folder).advise(former)
+    if isinstance(absent, Selection) and former.entries:
+        return [f"{lack}; {advice}"]
+    raise mark_unchanged(UsageError(lack, advice))
 
 
 def describe_success(wanted: Selection | NamespaceKeys, plan: Plan) -> str:

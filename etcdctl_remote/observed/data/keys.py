@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from base64 import b64decode, b64encode
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
 from ...etcd.api.gateway import MemberApi
@@ -27,6 +27,11 @@ class Selection:
 
     def __contains__(self, key: bytes) -> bool:
         return key.startswith(self.prefixes) or key in self.keys
+
+    def without_any_of(self, existing: Collection[bytes]) -> Selection:
+        """Return those prefixes and keys that match none of these keys."""
+        prefixes = (prefix for prefix in self.prefixes if not any(key.startswith(prefix) for key in existing))
+        return Selection(tuple(prefixes), tuple(key for key in self.keys if key not in existing))
 
     @property
     def ranges(self) -> list[Range]:

@@ -42,15 +42,21 @@ def test_encrypted_secrets_come_back_and_a_retired_key_is_a_danger(lab, tmp_path
         Shop(plane, "cafe").create().add("secrets", "recipe")
         await_collector(plane, "widgets")
         shop = Shop(plane, "shop").create().fill()
-        before = shop.identities()
+        shop.add("secrets", "retired")
         run(lab, "backup")
         # The other tool's files and processes, which the restore must leave alone.
         untouched = attached.owners_files(lab), attached.processes(lab)
 
+        # The task chooses the source. Only the history has the last Secret, and the backup still has the retired one.
+        shop.add("secrets", "late")
+        plane.ask("DELETE", shop.path("secrets", "retired"))
+        before = shop.identities()
         shop.delete()
-        done = run(lab, f"{RESTORE} shop -y")
+        done = run(lab, "restore --namespace shop -y")
+        assert "just before the last deletion" in done.err
+        assert not plane.exists(shop.path("secrets", "retired"))
         restored = Restored(shop, before, done.err)
-        assert "301 Secrets" in done.err
+        assert "302 Secrets" in done.err
         assert (attached.owners_files(lab), attached.processes(lab)) == untouched
         # Wait 90 s, and assert that the controllers have kept the restored objects.
         record_property(SUMMARY_LINE, restored.assert_stays())

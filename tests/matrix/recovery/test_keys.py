@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gzip
+import re
 import tarfile
 import zipfile
 
@@ -32,9 +33,6 @@ def test_deleted_keys_come_back_and_newer_writes_stay(lab3, auth):
     execute(node, "etcdctl.sh put --lease $(etcdctl.sh lease grant 600 | cut -d' ' -f2) /app/lock me")
     drive.must(lab3, "backup")
     execute(node, "etcdctl.sh del --prefix /")
-    # `usage` lists /other as rewritten, and its last revision is that of the deletion.
-    (deleted,) = drive.document(lab3, "usage", "--prefix", "/other")["rewritten"]
-    revision = str(deleted["last_revision"] - 1)  # the last one before the keys were deleted
     newer = {"/app/changed": "new", "/app/new": "new"}
     for key, value in newer.items():
         drive.put(node, key, value)
@@ -60,7 +58,8 @@ def test_deleted_keys_come_back_and_newer_writes_stay(lab3, auth):
     drive.must(lab3, *forced)
 
     # A key also comes back from the cluster's own history.
-    drive.must(lab3, "restore", "--revision", revision, "--key", "/other", "-y")
+    output = drive.must(lab3, "restore", "--key", "/other", "-y").out
+    (revision,) = re.findall(r"restore keys from revision (\d+)", output)
     old = dict.fromkeys(("/app/a", "/app/b", "/app/c", "/app/changed", "/other"), "old")
     assert all_keys(lab3) == {**old, "/app/new": "new"}
     assert drive.pids(lab3) == pids
@@ -70,6 +69,13 @@ def test_deleted_keys_come_back_and_newer_writes_stay(lab3, auth):
     done = drive.run(lab3, "restore", "--revision", revision, "--key", "/other", "-y")
     assert done.code == exit_codes.USAGE, done
     drive.assert_line(done, "was compacted")
+    # The task then chooses the backup.
+    execute(node, "etcdctl.sh del /other")
+    drive.put(node, "/later", "new")
+    execute(node, 'etcdctl.sh compact "$1"', str(drive.document(lab3, "usage")["revision"]))
+    assert f"restore keys from {lab3.name}-" in drive.must(lab3, "restore", "--key", "/other", "-n").out
+    drive.must(lab3, "restore", "--key", "/other", "-y")
+    assert all_keys(lab3)["/other"] == "old"
 
 
 def test_usage_works_during_nospace_and_no_key_is_written(lab3, tmp_path):

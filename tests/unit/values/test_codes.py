@@ -56,7 +56,8 @@ not-checked, not-in-inventory, not-in-plan, not-installed, not-managed, not-ours
 only-voter, other-version, outage, password-change-unfinished, patroni-paused, plain-clients, quorum-unknown,
 quota-nearly-full, replaceable, restart-pending, restarting, restore-leftovers, restore-unfinished, revision-fell,
 change-running, change-unfinished, keys-still-work, last-endpoint, limits-need-auth, revocation-unfinished,
-schedule-failed, schedule-incomplete, security-holes, serves-alone, several-clusters, spare-in-use, start-unguarded,
+schedule-failed, schedule-incomplete, security-holes, serves-alone, several-clusters, several-deletions,
+spare-in-use, start-unguarded,
 store-missing, store-not-shared, store-outdated, tls-differs, told-to-stop, too-few-voters, too-slow, unhealthy,
 unit-disabled, unknown-data, unknown-version, unreachable, upgrade-unfinished, v2-clients, v2-keys,
 version-change-unfinished, wrong-certificate, wrong-data, wrong-member-list, wrong-name

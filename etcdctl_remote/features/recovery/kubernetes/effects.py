@@ -103,7 +103,7 @@ def _claims_without_volume(writes: Objects, live: LiveObjects, naming: Naming) -
         if volume is None:
             yield (
                 f"{lost} is gone. If the disk still exists, bring the volume back afterwards: "
-                f"`restore --from BACKUP --key {untrusted.key(claim.bound_to)}`"
+                f"`restore --key {untrusted.key(claim.bound_to)}`"
             )
         elif _is_taken(volume, claim):
             yield f"{lost} belongs to another claim"

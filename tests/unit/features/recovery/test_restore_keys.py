@@ -12,7 +12,6 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.console.run.plans import MAX_LISTED_LINES, PlanView
-from etcdctl_remote.errors import UsageError
 from etcdctl_remote.features.backups.fetch import FetchedBackup
 from etcdctl_remote.features.recovery.key_plan import KeyPlanner
 from etcdctl_remote.features.recovery.key_source import KeyRequest
@@ -74,17 +73,6 @@ def test_overwriting_needs_the_name_and_compares_the_present_revision():
 def test_a_backup_of_unknown_origin_needs_the_name():
     key_plan = plan_all_keys(source=FetchedBackup(Path(), "x.db", doubt="it has no manifest"))
     assert [danger.code for danger in key_plan.dangers] == ["unverified-backup"]
-
-
-def test_a_mistyped_key_beside_a_good_one_is_named():
-    request = KeyRequest(Selection(prefixes=(b"go", b"/x/"), keys=(b"gone", b"typo")), source=5)
-    key_plan = plan(request, former={b"gone": FORMER[0]}, present={})
-    assert key_plan.notes[1] == "revision 5 has nothing for /x/ typo: check the spelling"
-
-
-def test_a_selection_that_matches_nothing_is_an_error():
-    with pytest.raises(UsageError, match="revision 5 has none of these keys"):
-        plan_all_keys(former=[])
 
 
 @pytest.mark.parametrize("width", [None, 80])

@@ -134,7 +134,7 @@ def test_nothing_outside_the_namespace_is_written(kube):
     assert set(written_keys(kube)) == {each.key for each in (*BASE, claim)}
     assert losses(plan) == [
         "the PersistentVolumeClaim data will be Lost: its volume disk-data is gone. If the disk still exists, bring "
-        "the volume back afterwards: `restore --from BACKUP --key /registry/persistentvolumes/disk-data`"
+        "the volume back afterwards: `restore --key /registry/persistentvolumes/disk-data`"
     ]
 
 

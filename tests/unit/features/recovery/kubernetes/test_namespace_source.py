@@ -44,17 +44,18 @@ def test_similar_names_are_suggested_for_a_namespace_that_no_backup_has(kube, na
     back_up_and_delete(kube)
     with pytest.raises(UsageError) as error:
         kube.restore(kube.backup(), name)
-    assert error.value.hint == f"it is not in the 1 other backup either; {hint}"
+    assert error.value.hint == f"1 backup searched in vain; {hint}"
 
 
 def test_no_similar_names_are_suggested_for_a_namespace_that_was_being_deleted(kube):
     kube.etcd.put(*OUTSIDE, Stored("Namespace", "shop-2"), SHOP.but(deleting=True))
+    kube.etcd.compact()
     kube.backup()
     backup = kube.backup()
     with pytest.raises(UsageError) as error:
         kube.restore(backup)
     assert f"{backup.name} has the namespace shop only while it was being deleted" in kube.told
-    assert error.value.hint == "it is not in the 1 other backup either"
+    assert error.value.hint == "1 backup searched in vain"
 
 
 def test_the_search_says_how_long_it_is_and_its_advice_keeps_the_flags(kube):
@@ -62,7 +63,7 @@ def test_the_search_says_how_long_it_is_and_its_advice_keeps_the_flags(kube):
     kube.backup()
     with pytest.raises(UsageError) as error:
         kube.restore(replace(kube.backup(), foreign=True), overwrite=True)
-    assert "looking for it in up to 2 other backups, newest first. Ctrl-C is safe" in kube.told
+    assert "looking into up to 2 backups, newest first. Ctrl-C is safe" in kube.told
     assert error.value.hint.endswith(
         f"`restore --from {good_backup.name} --namespace shop --foreign --overwrite`"
     )
@@ -70,9 +71,10 @@ def test_the_search_says_how_long_it_is_and_its_advice_keeps_the_flags(kube):
 
 def test_the_hint_says_when_the_other_backups_are_unreadable(kube):
     flip_bit(back_up_and_delete(kube).path)
+    kube.etcd.compact()
     with pytest.raises(UsageError) as error:
         kube.restore(kube.backup())
-    assert error.value.hint.startswith("no other backup could be read")
+    assert error.value.hint.startswith("0 backups searched in vain, and 1 could not be read")
 
 
 def test_a_revision_during_the_deletion_leads_to_the_last_one_before_it(kube):
@@ -85,6 +87,6 @@ def test_a_revision_during_the_deletion_leads_to_the_last_one_before_it(kube):
     kube.delete_namespace()
     with pytest.raises(UsageError) as error:
         kube.restore(len(kube.etcd.history) - 2)  # the previous revision, still terminating
-    assert error.value.hint == f"run `restore --revision {last_intact} --namespace shop`"
+    assert error.value.hint.endswith(f", run `restore --revision {last_intact} --namespace shop`")
     kube.restore(last_intact)
     assert kube.etcd.objects == before

@@ -1,0 +1,270 @@
+"""Without a named source, a restore of keys chooses one. A named source that lacks the keys leads to one that has them.
+
+`kube` is a simulated etcd with Kubernetes' controllers. Each call of `put` or `delete` is one revision.
+"""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.observed.data.keys import Selection
+from tests.simulation.cluster import Crash
+from tests.simulation.kube_values import Stored
+from tests.unit.features.backups.backup_files import flip_bit
+from tests.unit.features.recovery.kubernetes.namespaces import BASE, OUTSIDE, SHOP
+from tests.unit.features.recovery.kubernetes.shop import WEB, WEB_1
+
+CHOOSE = 0
+
+
+def put(kube, names, value=b"1", lease=0):
+    kube.etcd.commit({f"/app/{name}".encode(): value for name in names}, lease)
+
+
+def delete(kube, names):
+    put(kube, names, None)
+
+
+def write_elsewhere(kube, revisions):
+    for _ in range(revisions):
+        kube.etcd.commit({b"/other": b"1"})
+
+
+def app(kube):
+    keys = kube.etcd.history[-1].items()
+    return {key[5:].decode(): state.value for key, state in keys if key.startswith(b"/app/")}
+
+
+def restore(kube, source=CHOOSE):
+    return kube.restore(source, b"/app/")
+
+
+def failure(kube, source=CHOOSE, kind=UsageError):
+    before = kube.etcd.revision
+    with pytest.raises(kind, match="nothing was changed") as caught:
+        restore(kube, source)
+    assert kube.etcd.revision == before
+    return caught.value
+
+
+def test_the_history_has_the_last_values_and_an_earlier_deletion_stays(kube):
+    put(kube, "abcx")
+    kube.backup()
+    delete(kube, "x")
+    put(kube, "ad", b"2")
+    delete(kube, "abcd")
+    write_elsewhere(kube, 3)
+    plan = restore(kube)
+    assert app(kube) == {"a": b"2", "b": b"1", "c": b"1", "d": b"2"}
+    assert plan.notes[:2] == (
+        "revision 4 is the cluster's history just before the last deletion: 4 keys in revision 5",
+        "earlier deletions are not undone (1 key). For the largest, 1 key in revision 3, run "
+        "`restore --revision 2 --prefix /app/`",
+    )
+    assert not restore(kube), "a second run does not go on to the earlier deletion"
+
+
+def test_a_script_that_deletes_key_by_key_among_other_clients_is_one_deletion(kube):
+    put(kube, "abcdx")
+    delete(kube, "x")
+    write_elsewhere(kube, 20)
+    for name in "abcd":
+        delete(kube, name)
+        put(kube, ["lock"], lease=7)
+        delete(kube, ["lock"])
+        write_elsewhere(kube, 2)
+    restore(kube)
+    assert sorted(app(kube)) == list("abcd")
+
+
+def test_on_a_quiet_cluster_a_backup_shows_that_two_deletions_are_apart(kube):
+    put(kube, "abcx")
+    delete(kube, "x")
+    kube.backup()
+    for name in "abc":
+        delete(kube, name)
+    restore(kube)
+    assert sorted(app(kube)) == list("abc")
+
+
+def test_the_plan_says_where_a_compacted_history_begins(kube):
+    put(kube, "abc")
+    delete(kube, "a")
+    kube.etcd.compact()
+    delete(kube, "b")
+    delete(kube, "c")
+    assert "the history begins at revision 3. For keys that were deleted earlier" in restore(kube).notes[1]
+
+
+@pytest.mark.parametrize("later", ["d", "def", "defg"])
+def test_several_likely_deletions_are_listed_with_commands_that_work(kube, later):
+    put(kube, "abc" + later)
+    delete(kube, "abc")
+    delete(kube, later)
+    error = failure(kube, kind=Refused)
+    assert error.code == "several-deletions"
+    assert list(error.hosts.values()) == [
+        f"`restore --revision {number} --prefix /app/`" for number in (3, 2)
+    ]
+    restore(kube, 2)
+    assert sorted(app(kube)) == list("abc" + later)
+
+
+def test_a_deletion_that_was_undone_is_no_rival(kube):
+    put(kube, "abc")
+    for value in (b"2", b"3"):
+        put(kube, "a", value)
+        delete(kube, "abc")
+        restore(kube)
+        assert app(kube) == {"a": value, "b": b"1", "c": b"1"}
+
+
+@pytest.mark.parametrize("compacted", [False, True])
+def test_a_killed_run_is_finished_by_the_same_command(kube, compacted):
+    names = [str(number) for number in range(300)]
+    put(kube, [*names, "x"])
+    kube.backup()
+    delete(kube, "x")
+    kube.backup()
+    delete(kube, names)
+    kube.etcd.transactions_until_kill = 1
+    with pytest.raises(Crash):
+        restore(kube)
+    assert 0 < len(app(kube)) < 300
+    kube.etcd.transactions_until_kill = None
+    if compacted:
+        kube.etcd.compact()
+    restore(kube)
+    assert app(kube).keys() == set(names)
+
+
+def test_after_a_compaction_the_newest_backup_from_before_the_deletion_is_taken(kube):
+    put(kube, "abx")
+    kube.backup()
+    delete(kube, "x")
+    wanted = kube.backup()
+    flip_bit(kube.backup().path)
+    delete(kube, "ab")
+    put(kube, "n")
+    put(kube, ["lock"], lease=7)
+    kube.backup()
+    delete(kube, ["lock"])
+    kube.etcd.compact()
+    plan = restore(kube)
+    assert sorted(app(kube)) == list("abn")
+    assert plan.title == f"restore keys from {wanted.name}"
+    assert re.search(f"begins at revision 7.*{wanted.name}.*newest backup from before", plan.notes[0])
+    assert "cannot be read" in kube.warnings[0]
+    kube.backup()
+    assert not restore(kube), "a second run does not go on to the older backup"
+
+
+@pytest.mark.parametrize("fields", [{"cluster_id": 5}, {"fell_from": 99}])
+def test_a_backup_of_another_history_is_not_chosen(kube, fields):
+    put(kube, "ab")
+    kube.backup()
+    put(kube, "ab", b"other")
+    kube.backup(**fields)
+    delete(kube, "ab")
+    kube.etcd.compact()
+    restore(kube)
+    assert app(kube) == {"a": b"1", "b": b"1"}
+
+
+def test_a_backup_from_before_a_restore_is_named(kube):
+    put(kube, "ab")
+    backup = kube.backup(cluster_id=5)
+    delete(kube, "ab")
+    kube.etcd.compact()
+    assert failure(kube).hint.endswith(f"`restore --from {backup.name} --prefix /app/`")
+
+
+def test_without_a_deletion_the_hint_says_whether_the_keys_exist(kube):
+    write_elsewhere(kube, 1)
+    assert failure(kube).hint == "there is no backup to search; check the spelling"
+    put(kube, "a")
+    kube.backup()
+    assert failure(kube).hint.startswith("the cluster has such keys")
+
+
+def test_a_backup_that_lacks_the_keys_names_the_revision_and_the_backup_that_have_them(kube):
+    put(kube, "ab")
+    full = kube.backup()
+    delete(kube, "ab")
+    error = failure(kube, kube.backup())
+    assert re.findall("`(.+?)`", error.hint) == [
+        "restore --revision 2 --prefix /app/",
+        f"restore --from {full.name} --prefix /app/",
+    ]
+
+
+def test_a_key_that_the_backup_lacks_beside_one_that_it_has_gets_its_own_advice(kube):
+    put(kube, "a")
+    backup = kube.backup()
+    put(kube, ["b c"])
+    delete(kube, ["a", "b c"])
+    plan = kube.restore(backup, Selection(keys=(b"/app/a", b"/app/b c")))
+    assert plan.notes[-1].endswith(r"run `restore --revision 3 --key '/app/b\x20c'`")
+    plan = kube.restore(backup, Selection(keys=(b"/app/a", b"typo")))
+    assert (
+        f"{backup.name} has nothing for typo; there is no backup to search; check the spelling" in plan.notes
+    )
+
+
+def terminate_slowly(kube, midway=lambda: None):
+    """Delete `shop` as Kubernetes does: object by object, among the writes of others."""
+    contents = [each for each in kube.contents().values() if each != SHOP]
+    kube.etcd.put(SHOP.but(deleting=True))
+    for number, each in enumerate(contents):
+        kube.etcd.delete(each)
+        write_elsewhere(kube, 15)
+        if number == 1:
+            kube.etcd.put(SHOP.but(deleting=True, finalizers=("a",)))
+            midway()
+    kube.etcd.delete(SHOP)
+
+
+def test_a_namespace_comes_back_as_it_was_before_it_began_to_terminate(kube):
+    retired = Stored("ConfigMap", "retired")
+    kube.start(*OUTSIDE, *BASE, retired)
+    kube.etcd.put(WEB, WEB_1)
+    kube.etcd.delete(retired)
+    before = kube.contents()
+    terminate_slowly(kube)
+    kube.restore(CHOOSE)
+    assert kube.contents() == before
+
+    # Events and Pods that go afterwards are no deletion.
+    routine = [Stored("Event", "e"), Stored("Pod", "p", owners=(WEB_1,))]
+    kube.etcd.put(*routine)
+    kube.etcd.delete(*routine)
+    assert "5 keys in revisions" in kube.restore(CHOOSE).notes[0]
+
+
+def test_a_namespace_whose_deletion_is_partly_compacted_comes_from_a_backup(kube):
+    backup = kube.start(*OUTSIDE, *BASE, WEB, WEB_1)
+    before = kube.contents()
+    terminate_slowly(kube, lambda: (kube.backup(), kube.etcd.compact()))
+    assert kube.restore(CHOOSE).title.endswith(backup.name)
+    assert kube.contents() == before
+
+
+def test_an_object_with_a_finalizer_comes_back_without_its_mark(kube):
+    held = Stored("ConfigMap", "held", finalizers=("a",))
+    kube.start(*OUTSIDE, *BASE, held)
+    kube.etcd.put(held.but(deleting=True))
+    write_elsewhere(kube, 20)
+    kube.etcd.delete(held)
+    kube.restore(CHOOSE, held.key)
+    assert kube.etcd.objects[held.key] == held
+
+
+def test_a_misspelled_namespace_gets_similar_names(kube):
+    kube.start(*OUTSIDE, *BASE)
+    terminate_slowly(kube)
+    with pytest.raises(UsageError) as caught:
+        kube.restore(CHOOSE, "shpo")
+    assert caught.value.hint.endswith("similar names: shop")
