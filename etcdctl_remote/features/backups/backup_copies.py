@@ -9,12 +9,14 @@ from itertools import islice
 from pathlib import Path
 
 from ...desired.host import schedule
+from ...desired.inventory.model import ClusterSpec
 from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
 from ...errors import Problem, split_answers
 from ...observed.data.copies import AFTER_LOSS, CopyKind, DataCopy
 from ...observed.state import ClusterState
-from .fetch import FetchedBackup, Fetcher
+from .copies import find_latest
+from .fetch import FetchedBackup, Fetcher, usable_stores
 from .locations.open import open_backup_store, open_backup_stores
 from .locations.store import Sent
 from .locations.timer_folder import TimerFolder, read_timer_folder
@@ -32,10 +34,17 @@ MAX_BASES_TRIED = 3
 
 
 def list_backups(session: Session, state: ClusterState, recent: int = RECENT_BACKUPS) -> list[DataCopy]:
-    manifests = _stored_backups(session, recent)
-    latest = next((manifest for manifest in manifests if manifest.counts), None)
-    stored = [replace(copy_of_backup(manifest), is_latest=manifest is latest) for manifest in manifests]
-    return [*stored, *_timer_copies(session, state, recent)]
+    return [*map(copy_of_backup, _stored_backups(session, recent)), *_timer_copies(session, state, recent)]
+
+
+def name_of_latest(cluster: ClusterSpec) -> str:
+    """Name the backup that `restore --from latest` takes; empty if that refuses, as after an undo."""
+    stores = list(usable_stores(cluster))
+    try:
+        copies = find_latest(stores, cluster.name, datetime.now(UTC), read_provenance(cluster))
+    except Problem:
+        return ""
+    return copies.best_first[0].name
 
 
 def add_backup_for_log_gap(

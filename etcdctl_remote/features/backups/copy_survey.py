@@ -32,7 +32,7 @@ from ...observed.member.member_state import Endpoint
 from ...observed.state import ClusterState, Data
 from ...plan.journal_entries import DataDecision
 from ..patroni import old_keys
-from .backup_copies import add_backup_for_log_gap, list_backups
+from .backup_copies import add_backup_for_log_gap, list_backups, name_of_latest
 from .damaged_members import examine_files
 from .host_copies import MovedFolder, read_moved_folders
 from .newer_data import outvoted_members, remember_outvoted
@@ -94,6 +94,8 @@ class CopySurvey:
         A backup of a member that still has the lost writes stays in the old history.
         """
         backups = list_backups(self.session, self.state)
+        latest = name_of_latest(self.session.cluster) if backups else ""
+        backups = [replace(copy, is_latest=copy.name == latest) for copy in backups]
         ahead = set(undecided_nodes(self.newer))
         if not (self._members_after_loss and ahead):
             return backups

@@ -68,7 +68,9 @@ def test_compose(host):
     assert containers.precious_value(host) == "later"  # the last value that `go_through_trouble` wrote
 
     execute(node, f"{COMPOSE.stop}; rm -r {COMPOSE.data}/member")
-    assert attached.follow_status(host) == "restore --from latest"
+    # An undo has replaced the data of the only backup, so `latest` would refuse.
+    (backup,) = host.inventory.with_name("backups").glob("*.db")
+    assert attached.follow_status(host) == f"restore --from {backup.name}"
     assert containers.precious_value(host) == "kept"  # the value in the backup
 
 

@@ -24,6 +24,7 @@ from etcdctl_remote.features.backups.list import read_listings
 from etcdctl_remote.features.backups.locations.open import open_backup_stores
 from etcdctl_remote.features.backups.stored import packed
 from etcdctl_remote.features.backups.stored.manifest import Content
+from etcdctl_remote.features.backups.stored.marks import BackupMark, store_mark
 from etcdctl_remote.features.backups.stored.retention import GIVEN_UP
 from etcdctl_remote.features.recovery.better_copies import better_copies, compare_with
 from etcdctl_remote.features.recovery.restore import restore
@@ -246,6 +247,16 @@ def test_a_backup_without_a_quorum_is_advised_if_members_later_serve_older_data(
     without_quorum.save_from_remains(session, session.observe(), tmp_path / "b", request, with_log=False)
     backup = operator.back_up(writes=len(WRITES), agreement=WITHOUT_QUORUM)
     operator.apply_fates(*[Fate.ROLLED_BACK] * 3)
+    assert operator.advised_command() == f"restore --from {backup}"
+
+
+@pytest.mark.parametrize("mark", [BackupMark.UNDONE, BackupMark.RESTORE_UNDONE])
+def test_status_names_the_backup_that_latest_would_refuse(operator, mark):
+    backup = operator.back_up(writes=6)
+    operator.apply_fates(EMPTIED, EMPTIED, EMPTIED)
+    assert operator.advised_command() == "restore --from latest"
+    (store,) = open_backup_stores(operator.session().cluster)
+    store_mark(store, backup, mark)
     assert operator.advised_command() == f"restore --from {backup}"
 
 
