@@ -20,6 +20,7 @@ _VARYING = {
     r"\b[0-9a-f]{8,}\b": "ID",
     r"\b[\d.]+ m?s\b": "TIME",
     r"\b[\d.]+ ([KMG]i)?B\b": "SIZE",
+    r"\brevision \d+": "REVISION",
     r"\d+ writes": "WRITES",
     r"\b(n|db)\d\b": r"\1",  # any of them may lead
     r"\b(Leader|Replica)\b": "ROLE",
