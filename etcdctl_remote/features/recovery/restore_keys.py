@@ -110,7 +110,8 @@ def _plan(
     plan = planner.plan().with_notes(absent_notes)
     if plan:
         return plan.then(foreign_warning)
-    return plan if request.reasons else plan.with_notes([_CHOOSES_ITSELF])
+    may_lack_keys = isinstance(request.wanted, Selection) and not request.reasons
+    return plan.with_notes([_CHOOSES_ITSELF]) if may_lack_keys else plan
 
 
 def _require_keys(

@@ -71,7 +71,8 @@ class SourceSearch:
         last = history.deletions[-1] if history.deletions else None
         if last and last in history.undoable:
             return self._before(self._only_likely(history), history)
-        own = self._backups_up_to(last.before if last else history.end)
+        # A deletion that ends before the history begins is only a mark that a finalizer holds, perhaps for months.
+        own = self._backups_up_to(last.before if last and last.last > history.start else history.end)
         for copy, (request, former) in self._look_into(own):
             if self._has_lost_keys(copy, former):
                 return replace(request, reasons=(_why_backup(copy, history),)), former

@@ -262,6 +262,22 @@ def test_an_object_with_a_finalizer_comes_back_without_its_mark(kube):
     assert kube.etcd.objects[held.key] == held
 
 
+def test_an_object_that_has_long_been_terminating_does_not_hide_newer_backups(kube):
+    kube.start(*OUTSIDE, *BASE)
+    kube.etcd.put(Stored("ConfigMap", "stuck", finalizers=("a",), deleting=True))
+    kube.etcd.put(WEB)
+    backup = kube.backup()
+    kube.etcd.delete(WEB)
+    kube.etcd.compact()
+    assert kube.restore(CHOOSE).title == f"restore 1 object of shop from {backup.name}"
+
+
+def test_a_backup_that_has_only_the_remaining_keys_leads_to_the_search(kube):
+    put(kube, "ab")
+    delete(kube, "a")
+    assert "without `--from` and `--revision`" in restore(kube, kube.backup()).notes[-1]
+
+
 def test_a_misspelled_namespace_gets_similar_names(kube):
     kube.start(*OUTSIDE, *BASE)
     terminate_slowly(kube)
