@@ -71,7 +71,7 @@ def _setting(program: FoundProgram, flag: str) -> Setting:
     """The last value of a repeated flag counts."""
     if values := list(_values(program, flag)):
         return Setting(flag, program.place_of(flag), values[-1])
-    return Setting(flag, f"not set in {program.origin}")
+    return Setting(flag, f"not set in {program.origin}{program.writer_note}")
 
 
 def _entries(program: FoundProgram, flag: str) -> list[str]:

@@ -7,7 +7,6 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from ...observed.basis import Basis
-from ...observed.connectivity.routes import proxy_variable
 from ...observed.connectivity.setup import Url
 from ...observed.diagnosis import journal_lines
 from ...remote.runners import Unit
@@ -100,7 +99,7 @@ class _Check:
 
     def _first_fault(self, trial: EndpointTrial, tls: ClientTlsFiles) -> ClientFault | None:
         url = trial.endpoint.url
-        if variable := proxy_variable(self.settings.proxies, url):
+        if variable := self.settings.proxy_variable_for(url):
             return self._through_proxy(variable)
         if trial.member is None:
             if trial.fault and not trial.fault.basis.is_decisive:  # prefer a bad TLS file to a mere guess

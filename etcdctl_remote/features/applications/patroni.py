@@ -8,6 +8,7 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from urllib.parse import urlsplit
 
@@ -30,7 +31,7 @@ _VARIABLE = re.compile(  # as in PATRONI_ETCD3_HOSTS
     r"PATRONI_(?P<store>[A-Z0-9]+)_"
     r"(?P<key>HOSTS?|PORT|USE_PROXIES|PROTOCOL|SRV|URL|PROXY|CACERT|CERT|KEY|USERNAME|PASSWORD)"
 )
-_WHOLE_YAML_VARIABLE = "PATRONI_CONFIGURATION"  # in place of a file
+_WHOLE_YAML_VARIABLE = "PATRONI_CONFIGURATION"  # without a file, it counts in place of all other variables
 _DEFAULT_PORT = 2379
 
 
@@ -69,13 +70,19 @@ def read(files: ApplicationFiles) -> list[EtcdSettings]:
         if entry.state is PathKind.DENIED and (fault := faults[candidate]):
             raise BadSettings(fault)
     sections: dict[str, _Section] = {}
-    for source, text in _texts(files, file, candidates).items():
+    texts = _texts(files, file, candidates)
+    is_in_one_variable = _WHOLE_YAML_VARIABLE in texts
+    if is_in_one_variable:
+        program = replace(program, environment={})
+    for source, text in texts.items():
         _merge_text(sections, source, text)
     _merge_variables(sections, program)
     if store := _store_of(sections, program):
         if store not in _APIS:
             raise NotJudged(f"it uses {store}, and not etcd")
         return [_etcd_settings(sections[store])]
+    if is_in_one_variable:
+        raise BadSettings(_no_section_in_variable(program))
     if file.state is PathKind.MISSING and program.is_cleanly_stopped:
         raise NotJudged("it is stopped, and has no settings")
     unreadable = next(filter(None, faults.values()), None)
@@ -85,6 +92,12 @@ def read(files: ApplicationFiles) -> list[EtcdSettings]:
     raise BadSettings(
         unreadable or ClientFault(problem, "add it, or correct its name and indentation", argument)
     )
+
+
+def _no_section_in_variable(program: FoundProgram) -> ClientFault:
+    problem = f"{NAME} has no section etcd3: in {_WHOLE_YAML_VARIABLE}, and ignores PATRONI_ETCD3_… while that is set"
+    setting = Setting(_WHOLE_YAML_VARIABLE, program.place_of(_WHOLE_YAML_VARIABLE))
+    return ClientFault(Coded("client-settings", problem), "add the section there", setting)
 
 
 def _candidates(files: ApplicationFiles, path: str, file: ApplicationFile) -> dict[str, ApplicationFile]:
@@ -103,8 +116,11 @@ def _texts(
         return files.settings_texts(
             [path for path, file in candidates.items() if file.state is PathKind.FILE]
         )
-    whole = files.program.environment.get(_WHOLE_YAML_VARIABLE)
-    return {_WHOLE_YAML_VARIABLE: whole} if whole else {}
+    whole = files.program.environment.get(_WHOLE_YAML_VARIABLE, "")
+    with suppress(Exception):  # `_parse` reports it
+        if not yaml.safe_load(whole):
+            return {}
+    return {_WHOLE_YAML_VARIABLE: whole}
 
 
 def _merge_text(sections: dict[str, _Section], source: str, text: bytes | str) -> None:

@@ -27,13 +27,10 @@ from ...values import untrusted
 
 PATRONI = "patroni"
 API_SERVER = "kube-apiserver"
-_FOLDERS = (
-    "/etc/kubernetes/manifests",
-    Layout.UNITS,
-    "/run/systemd/system",
-    "/usr/lib/systemd/system",
-)
-_LAUNCHER = re.compile(r"(.*/)?(python[0-9.]*|(ba)?sh|env|exec)|-\w+|\w+=.*", re.S)
+_RKE2_MANIFESTS = "/var/lib/rancher/rke2/agent/pod-manifests"
+_MANIFESTS = ("/etc/kubernetes/manifests", _RKE2_MANIFESTS)
+_UNITS = (Layout.UNITS, "/run/systemd/system", "/usr/lib/systemd/system")
+_LAUNCHER = re.compile(r"(.*/)?((platform-)?python[0-9.]*|(ba)?sh|env|exec)|-\w+|\w+=.*", re.S)
 """A word that may stand before the program in its command line: an interpreter, an option, or NAME=value."""
 _OTHER_USES = ("--generate", "--validate-config", "--version", "--help")
 """The flags with which a program does not connect to etcd."""
@@ -85,6 +82,7 @@ class FoundProgram:
     view: FileView = FileView()
     state: ProgramState = ProgramState.ACTIVE
     has_own_network: bool = False  # whether it runs in a container with a network of its own
+    awaits_start: bool = False  # whether its unit is active, but has no process
     is_edited: bool = False
     """Whether systemd has not loaded the present files of its unit."""
     syntax_error: str = ""
@@ -101,11 +99,17 @@ class FoundProgram:
     @property
     def has_failed(self) -> bool:
         """For a unit: whether it has ended with an error, or waits for its next start."""
-        return self.state is ProgramState.FAILED or (self.is_running and not self.reader.pid)
+        return self.state is ProgramState.FAILED or self.awaits_start
 
     @property
     def has_sandbox(self) -> bool:
         return any(map(_SANDBOX.search, self.texts.values()))
+
+    @property
+    def writer_note(self) -> str:
+        """The words that follow the name of its manifest, if an edit there would not last."""
+        is_rke2 = posixpath.dirname(self.origin) == _RKE2_MANIFESTS
+        return ", which RKE2 writes at each start from its own settings" if is_rke2 else ""
 
     def place_of(self, name: str) -> str:
         """Find the line that sets a flag or a variable."""
@@ -113,13 +117,14 @@ class FoundProgram:
         for path, text in reversed(list(self.texts.items())):
             if matches := list(setting.finditer(text)):
                 line = text.count("\n", 0, matches[-1].start()) + 1
-                return f"{untrusted.line(path, 200)}:{line}"
+                return f"{untrusted.line(path, 200)}:{line}{self.writer_note}"
         return self.origin
 
 
 def find_programs(host: Host) -> list[FoundProgram]:
     about = "look for Patroni and kube-apiserver"
-    command = Command(scripts.load("applications/find"), _FOLDERS, about, writes=False, prints_secret=True)
+    folders = (*_MANIFESTS, "--", *_UNITS)
+    command = Command(scripts.load("applications/find"), folders, about, writes=False, prints_secret=True)
     return parse(host.run(command).text)
 
 
@@ -136,17 +141,19 @@ def parse(output: str) -> list[FoundProgram]:
     }
     in_pods = {pod.name for pod in pods if not pod.syntax_error}
     programs = {unit.origin: unit for unit in units.values()}
-    for pid, facts in by_kind["process"].items():
-        for process in _in_process(pid, facts):
-            parent = _status(facts).get("PPid", "")
-            is_contained = bool(process.view.root)
-            if is_contained and (process.name in in_pods or parent in by_kind["process"]):
-                continue  # known by its pod, or a child: Patroni forks if it is a container's first process
-            service = facts.get("service", "")
-            unit = units.get((service, pid)) or units.get((service, parent))
-            if unit:
-                process = replace(process, origin=unit.origin, texts=unit.texts, is_edited=unit.is_edited)
-            programs[process.origin] = process
+    # This drops the processes that only name a program, such as its parents `dumb-init` and `runsv`.
+    processes = {pid: each for pid, facts in by_kind["process"].items() for each in _in_process(pid, facts)}
+    for pid, process in processes.items():
+        facts = by_kind["process"][pid]
+        parent = _status(facts).get("PPid", "")
+        is_contained = bool(process.view.root)
+        if is_contained and (process.name in in_pods or parent in processes):
+            continue  # known by its pod, or a child: Patroni forks if it is a container's first process
+        service = facts.get("service", "")
+        unit = units.get((service, pid)) or units.get((service, parent))
+        if unit:
+            process = replace(process, origin=unit.origin, texts=unit.texts, is_edited=unit.is_edited)
+        programs[process.origin] = process
     return [*pods, *programs.values()]
 
 
@@ -220,6 +227,7 @@ def _in_unit(service: FoundService) -> Iterator[FoundProgram]:
             Reader(service.shown("User") or ROOT.user, service.groups),
             view,
             _state_of(service),
+            awaits_start=not service.is_idle and service.shown("MainPID") == "0",
             is_edited=service.shown("NeedDaemonReload") == "yes",
         )
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ...observed.basis import Basis
+from ...observed.connectivity.routes import proxy_variable
 from ...observed.connectivity.setup import Url
 from ...values.codes import Coded
 from .client_port import Api
@@ -74,3 +75,7 @@ class EtcdSettings:
     """Whether it loads its TLS files even for http."""
     proxies: Mapping[str, str] = field(default_factory=dict, repr=False)
     """The variables about proxies that it obeys."""
+
+    def proxy_variable_for(self, url: Url) -> str:
+        """Name the variable that sends a connection to a proxy, if any. grpc-go asks for that of https, also for http."""
+        return proxy_variable(self.proxies, replace(url, scheme="https") if self.api is Api.GRPC else url)

@@ -17,8 +17,15 @@ from .host_facts import HostFacts
 from .routes import IpRoute
 from .setup import MemberSetup, Port, Url, public, urls_in
 
-SYSTEM_CAS = ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt")
-"""Where Go finds the CAs that it trusts if etcd's settings name none."""
+SYSTEM_CAS = (
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+    "/etc/pki/tls/cacert.pem",
+    "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+    "/etc/ssl/cert.pem",
+)
+"""Where Go finds the CAs that it trusts if etcd's settings name none. Source: crypto/x509/root_linux.go."""
 Bundles = Mapping[str, tuple[Leaf, ...]]
 
 

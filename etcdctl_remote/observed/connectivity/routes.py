@@ -74,7 +74,7 @@ def proxy_variable(environment: Mapping[str, str], url: Url) -> str:
     exceptions = environment.get("NO_PROXY") or environment.get("no_proxy", "")
     if url.is_local or any(_no_proxy_covers(entry.strip().lower(), url) for entry in exceptions.split(",")):
         return ""
-    return next((variable for variable in variables if variable in environment), "")
+    return next((variable for variable in variables if environment.get(variable)), "")
 
 
 def _no_proxy_covers(entry: str, url: Url) -> bool:

@@ -21,10 +21,37 @@ reads_any_file() {
 # If a mounted file is replaced, the process keeps the old one, and only its next start gets the new one.
 find_file() {
   found=.$1
+  case $1 in /proc/*/root/*) found=$(follow_in_container "$1") ;; esac
   if grep -qsF -e " $1 " "/proc/$pid/mountinfo"; then
     [ ! -s "$1" ] && [ "$(stat -c %h -- "$found")" != 0 ] || found=$1
   fi
 }
+
+# $1 `/proc/PID/root/PATH`. Prints it without links, because from here an absolute link would lead to the host's file.
+# Prints nothing for a loop of links.
+follow_in_container() (
+  rest=${1#/proc/*/root/}
+  container=${1%"/$rest"}
+  followed=
+  links=0
+  while [ -n "$rest" ]; do
+    name=${rest%%/*}
+    rest=${rest#"$name"}
+    rest=${rest#/}
+    if [ "$name" = .. ]; then
+      followed=${followed%/*}
+    elif [ -L "$container$followed/$name" ]; then
+      links=$((links + 1))
+      [ "$links" -le 40 ] || return 0
+      target=$(readlink -- "$container$followed/$name")
+      case $target in /*) followed= ;; esac
+      rest=$target/$rest
+    elif [ -n "${name#.}" ]; then
+      followed=$followed/$name
+    fi
+  done
+  printf %s "$container$followed"
+)
 
 # A container gets a new copy of the host's /etc/hosts at each start.
 has_outdated_hosts() {

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Print the processes, units and static pods that may be Patroni or kube-apiserver: a section for each, with lines of
 # `key=base64`. The output may hold passwords.
-# Arguments: $1 the directory of the static pods; then those of the units.
+# Arguments: the directories of the static pods; `--`; those of the units.
 # Writes: nothing.
 
 . lib/say.sh
@@ -62,19 +62,26 @@ describe_service() {
   done
 }
 
+# $1 a directory of static pods
+describe_pods() {
+  for manifest in "$1"/*; do
+    grep -qs kube-apiserver "$manifest" || continue
+    section "pod $manifest"
+    say manifest <"$manifest"
+  done
+}
+
 exec 2>/dev/null
-manifests=$1
-shift
 services=
 # shellcheck disable=SC2013 # these paths have no blanks
 for process in $(grep -lsE "$programs" /proc/[0-9]*/cmdline | sed 's|/cmdline||'); do
   describe_process "$process"
 done
-for manifest in "$manifests"/*; do
-  grep -qs kube-apiserver "$manifest" || continue
-  section "pod $manifest"
-  say manifest <"$manifest"
+while [ "$1" != -- ]; do
+  describe_pods "$1"
+  shift
 done
+shift
 for service in $(list_services "$@" | sort -u); do
   describe_service "$service"
 done

@@ -15,9 +15,10 @@ from contextlib import contextmanager
 import pytest
 import yaml
 
-from etcdctl_remote.features.applications.programs import ProgramState, in_use, parse
+from etcdctl_remote.features.applications.programs import ProgramState, find_programs, in_use, parse
 from etcdctl_remote.observed.host.owners_files import Reader
 from tests.shells import runs
+from tests.simulation.fake_hosts import LocalHost, command_result
 from tests.unit.scripts.programs import Programs
 
 MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
@@ -72,6 +73,8 @@ def pod(**container):
         "/usr/bin/python3 /usr/bin/patroni /etc/patroni",
         "python3.13 -m patroni /etc/patroni",
         "patroni.py /etc/patroni",
+        "/usr/libexec/platform-python -s /usr/bin/patroni /etc/patroni",
+        "/usr/libexec/platform-python3.6 /usr/bin/patroni /etc/patroni",
     ],
 )
 def test_a_process_has_its_arguments_user_and_groups(command):
@@ -153,6 +156,53 @@ def test_a_process_in_a_container_is_read_through_its_root_and_once():
 
 
 @pytest.mark.parametrize(
+    ("parent", "child"),
+    [
+        ("dumb-init python3 /patroni.py postgres0.yml", "python3 /patroni.py postgres0.yml"),
+        ("runsv patroni", "/usr/bin/python3 /usr/local/bin/patroni /home/postgres/postgres.yml"),
+    ],
+    ids=["Patroni's image", "Spilo"],
+)
+def test_a_patroni_in_a_container_is_found_below_a_supervisor_that_names_it(parent, child):
+    (program,) = parse(process(7, parent, contained="yes") + process(8, child, parent=7, contained="yes"))
+    assert (program.origin, program.arguments) == ("process 8", (child.split()[-1],))
+
+
+@pytest.mark.parametrize(
+    ("state", "pid", "has_failed"),
+    [("active", 7, False), ("activating", 0, True), ("failed", 0, True), ("inactive", 0, False)],
+)
+def test_systemd_says_whether_a_unit_has_failed_also_under_an_unknown_interpreter(state, pid, has_failed):
+    output = unit("sql.service", "patroni /a.yml", state, f"MainPID={pid}")
+    (program,) = parse(output + process(7, "pypy3 /usr/bin/patroni /a.yml", service="sql.service"))
+    assert program.has_failed == has_failed
+
+
+@runs("applications/find")
+def test_rke2s_api_server_is_found_and_its_manifest_is_not_taken_for_the_source(tmp_path):
+    folder = "/var/lib/rancher/rke2/agent/pod-manifests"
+    (tmp_path / "kube-apiserver.yaml").write_text(
+        "spec:\n  containers:\n  - command: [kube-apiserver]\n    args: [--etcd-servers=https://a:2379]"
+    )
+
+    class Rke2Host(LocalHost):
+        """Has that folder's files in `tmp_path`, and no other folder."""
+
+        def run(self, command):
+            words = [{folder: tmp_path, "--": "--"}.get(word, tmp_path / "none") for word in command.args]
+            _, output, _ = programs.run("applications/find", *words)
+            return command_result(output.replace(f"@@pod {tmp_path}", f"@@pod {folder}"))
+
+    (tmp_path / "host").mkdir()
+    programs = Programs(tmp_path / "host")
+    programs.add("systemctl", "true")
+    (program,) = (each for each in find_programs(Rke2Host("cp1")) if each.origin.startswith(folder))
+    assert program.place_of("--etcd-servers") == (
+        f"{folder}/kube-apiserver.yaml:4, which RKE2 writes at each start from its own settings"
+    )
+
+
+@pytest.mark.parametrize(
     "manifest", ["", "spec: [", "spec: {containers: [7]}", "spec: {containers: [{command: [[]]}]}"]
 )
 def test_unreadable_manifests_processes_and_units_are_left_out(manifest):
@@ -190,7 +240,7 @@ def test_the_script_finds_a_process_a_unit_by_its_drop_in_and_a_manifest(tmp_pat
 
     with running_patroni(tmp_path) as pid:
         # The arguments are the folders of the static pods and of the units.
-        _, output, _ = host.run("applications/find", tmp_path, tmp_path)
+        _, output, _ = host.run("applications/find", tmp_path / "none", tmp_path, "--", tmp_path)
 
     programs = {program.origin: program for program in parse(output)}
     patroni = programs[f"process {pid}"]

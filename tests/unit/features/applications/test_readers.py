@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 import os
+import subprocess
+import sys
 import traceback
 
 import pytest
@@ -99,6 +101,100 @@ def test_a_link_that_leads_nowhere_is_skipped_and_named_if_the_section_is_missin
 def test_without_a_file_patroni_reads_its_yaml_from_a_variable(tmp_path):
     (settings,) = patroni.read(files_of(tmp_path, environment={"PATRONI_CONFIGURATION": "etcd3: {host: a}"}))
     assert urls(settings) == "http://a:2379"
+
+
+def test_that_variable_silences_all_others_unless_it_is_empty_or_there_is_a_file(tmp_path):
+    others = {"PATRONI_ETCD3_HOST": "b", "PATRONI_ETCD3_PROTOCOL": "https"}
+
+    def read(whole, *arguments, **more):
+        variables = {"PATRONI_CONFIGURATION": whole, **others, **more}
+        return urls(*patroni.read(files_of(tmp_path, *arguments, environment=variables)))
+
+    (tmp_path / "p.yml").write_text("scope: a")
+    assert read("etcd3: {host: a}") == read("etcd3: {host: a}", "missing.yml") == "http://a:2379"
+    assert (
+        read("") == read("# nothing") == read("{}") == read("etcd3: {host: a}", "p.yml") == "https://b:2379"
+    )
+    with pytest.raises(
+        BadSettings, match="no section etcd3: in PATRONI_CONFIGURATION, and ignores PATRONI_ETCD3_"
+    ):
+        read("scope: a", PATRONI_KUBERNETES_NAMESPACE="default")
+    with pytest.raises(BadSettings, match="cannot parse PATRONI_CONFIGURATION"):
+        read("etcd3: [")
+
+
+@pytest.mark.parametrize("scheme", ["http", "https"])
+@pytest.mark.parametrize(
+    ("variables", "expected"),
+    [
+        ({"HTTPS_PROXY": "proxy:3128"}, "HTTPS_PROXY"),
+        ({"HTTPS_PROXY": "", "https_proxy": "proxy:3128"}, "https_proxy"),
+        ({"HTTP_PROXY": "proxy:3128"}, ""),
+        ({"HTTPS_PROXY": "proxy:3128", "NO_PROXY": "a:2379"}, ""),
+    ],
+)
+def test_the_api_server_takes_the_proxy_for_https_whatever_the_scheme(tmp_path, scheme, variables, expected):
+    (settings,) = api_server.read(
+        files_of(tmp_path, f"--etcd-servers={scheme}://a:2379", environment=variables)
+    )
+    assert settings.proxy_variable_for(*settings.urls) == expected
+
+
+@pytest.mark.parametrize(
+    "path",
+    [
+        "/etc/ssl/certs/ca-certificates.crt",
+        "/etc/pki/tls/certs/ca-bundle.crt",
+        "/etc/ssl/ca-bundle.pem",
+        "/etc/pki/tls/cacert.pem",
+        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+        "/etc/ssl/cert.pem",
+    ],
+)
+def test_without_a_ca_file_the_systems_cas_count_wherever_go_finds_them(tmp_path, path):
+    (tmp_path / "bundle").write_bytes(Certificate("company").pem())
+    view = FileView(mounts={path: str(tmp_path / "bundle")}, root=None)
+    files = files_of(tmp_path, "--etcd-servers=https://a:2379", view=view)
+    (trusted,) = read_tls_files(files, *api_server.read(files)).trusted
+    assert "company" in trusted.subject
+
+
+@pytest.fixture
+def container(tmp_path):
+    """The view of a process whose root is `tmp_path`."""
+    if os.geteuid():
+        pytest.skip("chroot needs root")
+    words = (sys.executable, "-c", "import os, sys; os.chroot('.'); print(flush=True); sys.stdin.read()")
+    with subprocess.Popen(words, cwd=tmp_path, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as child:
+        child.stdout.readline()
+        yield FileView("/home", root=f"/proc/{child.pid}/root", is_exact=False)
+
+
+@runs("applications/files", "attach/read")
+def test_links_in_a_container_lead_to_its_own_files_and_never_to_the_hosts(tmp_path, container):
+    """Spilo's /home/postgres/postgres.yml is an absolute link into /run."""
+    for folder in ("home", "run"):
+        (tmp_path / folder).mkdir()
+    (tmp_path / "run/real.yml").write_text("etcd3: {host: a}")
+    links = {
+        "absolute": "/run/real.yml",
+        "relative": "../run/./real.yml",
+        "folder": "/run/",
+        "above": "../../../home/absolute",
+        "of-host": "/etc/passwd",
+        "loop": "/home/loop",
+    }
+    for name, target in links.items():
+        (tmp_path / "home" / name).symlink_to(target)
+
+    def read(path):
+        return urls(*patroni.read(files_of(tmp_path, path, view=container)))
+
+    for path in ("/home/absolute", "relative", "folder/real.yml", "folder", "above"):
+        assert read(path) == "http://a:2379"
+    for path in ("of-host", "loop"):
+        with pytest.raises(BadSettings, match="it does not exist"):
+            read(path)
 
 
 def test_a_url_replaces_the_login_and_no_password_is_kept(tmp_path):
