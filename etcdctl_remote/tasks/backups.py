@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -238,14 +239,16 @@ def backup_schedule(
     """Schedule automatic backups on the nodes.
 
     Installs a timer on every node. The nodes take turns, and keep the backups
-    on their own disks. The task also prints a crontab line for backups from
-    this computer. --show exits 1 if the newest backup is older than two
-    intervals.
+    on their own disks. If the inventory has `backup.schedule`, the task applies
+    that key with these flags, and updates it. It also prints a crontab line for
+    backups from this computer. --show exits 1 if the newest backup is older
+    than two intervals.
 
     Example: `etcdctl-remote backup.schedule --every 6h`
     """
     from ..desired.inventory.reader import load
     from ..features.backups import schedule
+    from ..features.backups.set_schedule import set_schedule
 
     request = schedule.parse_schedule_flags(every, keep, days, max_size)
     schedule.refuse_mixed(request, show=show, remove=remove)  # only one of settings, --show and --remove
@@ -254,9 +257,7 @@ def backup_schedule(
         return
 
     def set_timers(session: Session, consent: Consent) -> Plan:
-        if remove:
-            return schedule.remove(session, consent)
-        return schedule.backup_schedule(session, consent, request)
+        return set_schedule(session, consent, False if remove else request)
 
     on_success = (
         "the timers are removed; existing backups stay"
@@ -266,9 +267,8 @@ def backup_schedule(
     journal_flags = {"every": every, "keep": keep, "days": days, "max_size": max_size, "remove": remove}
     flags = ChangeFlags(inventory, output, yes, dry_run)
     ending = Ending.of("backup.schedule", every=every, keep=keep, days=days, max_size=max_size, remove=remove)
-    run_and_report(
-        upkeep_policy("backup.schedule", ending), set_timers, flags, on_success, journal_flags=journal_flags
-    )
+    policy = replace(upkeep_policy("backup.schedule", ending), sets_schedule=True)
+    run_and_report(policy, set_timers, flags, on_success, journal_flags=journal_flags)
     if not remove:
         cron_line = schedule.cron(load(choose_inventory(inventory)), _program())
         screen(output).note(

@@ -260,7 +260,11 @@ def _remove_cluster(flags: ChangeFlags, *, delete_data: bool, outdated: bool) ->
 
     ending = Ending.of("destroy", delete_data=delete_data)
     policy = dataclasses.replace(
-        _destroy_policy(outdated=outdated), writes_units=False, clients=None, ending=ending
+        _destroy_policy(outdated=outdated),
+        writes_units=False,
+        clients=None,
+        keeps_schedule=False,
+        ending=ending,
     )
     operation = functools.partial(destroy, delete_data=delete_data, outdated=outdated)
     undo_hint = "" if delete_data else "; `destroy --undo` brings it back"
@@ -273,13 +277,11 @@ def _undo_destroy(flags: ChangeFlags, date: str, *, outdated: bool) -> None:
 
     policy = dataclasses.replace(_destroy_policy(outdated=outdated), ending=BY_DEPLOY)
     operation = functools.partial(undo_destroy, date=date)
-    on_success = "the cluster runs with its data again. Next: `health`, and `backup.schedule` if you had one"
+    on_success = "the cluster runs with its data again. Next: `health`"
     run_and_report(policy, operation, flags, on_success, journal_flags={"undo": True})
 
 
 def _destroy_policy(*, outdated: bool) -> TaskPolicy:
     """Describe `destroy` and its undo. `outdated` lets it run although a colleague's folder has newer changes."""
     rebuild = rebuild_policy("destroy", outdated=outdated)
-    return dataclasses.replace(
-        rebuild, keeps_schedule=False, unshared=True, during_adoption=False, ends_rebuild=False
-    )
+    return dataclasses.replace(rebuild, unshared=True, during_adoption=False, ends_rebuild=False)

@@ -33,6 +33,7 @@ class Circumstance(StrEnum):
 
     APISERVER = "apiserver"
     BREAKS_OBJECTS = "breaks-objects"
+    BRINGS_BACK = "brings-back"
     DELETES_DEPENDENTS = "deletes-dependents"
     DELETES_DISK = "deletes-disk"
     EXISTING_USER = "existing-user"

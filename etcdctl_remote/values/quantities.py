@@ -24,6 +24,7 @@ _SECONDS_BY_SPELLINGS = {
 _SECONDS = {
     unit: Fraction(length) for units, length in _SECONDS_BY_SPELLINGS.items() for unit in units.split()
 }
+_BYTES = {"B": 1, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40, "MB": 10**6, "GB": 10**9}
 
 
 def read_size(text: str) -> int | None:
@@ -56,6 +57,13 @@ def size(count: float) -> str:
         if abs(count) < 1024 or unit == "TiB":
             break
     return f"{count:.1f}".removesuffix(".0") + f" {unit}"
+
+
+def exact_size(count: int) -> str:
+    """Write bytes in the largest unit that gives a whole number, as `read_size` reads it: `10G`, `500MB`."""
+    whole = {unit: count // length for unit, length in _BYTES.items() if not count % length}
+    unit = min(whole, key=lambda unit: whole[unit])
+    return f"{whole[unit]}{unit}"
 
 
 def go_duration(milliseconds: float) -> str:

@@ -119,7 +119,7 @@ def _backup(model: schema.Backup, base_dir: Path) -> BackupSpec:
         identity=_optional_path(model.identity, base_dir),
         keep=KeepSpec(**model.keep.model_dump()),
         max_age=parse_duration(model.max_age, "max_age"),
-        schedule=_schedule(model.schedule) if model.schedule else model.schedule,
+        schedule=_schedule(model.schedule) if isinstance(model.schedule, schema.Schedule) else model.schedule,
     )
 
 

@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 import yaml
 from yaml.nodes import MappingNode, ScalarNode
@@ -24,7 +24,8 @@ from ...local import durable
 from . import client_hosts, reader, value_checks, yaml_edits
 from .encoding import Encoding, decode_text
 from .init import quote_yaml
-from .model import Version
+from .model import ScheduleSpec, Version
+from .summary import written_schedule
 from .yaml_edits import MapEntry, TextEdit, find_entry
 
 Data = dict[str, Any]
@@ -117,6 +118,42 @@ def _also_remove_setting(document: Document, edit: Edit, setting: str) -> Edit:
         edit.at,
         f"{edit.by_hand}, and `settings` without `{setting}`",
     )
+
+
+def set_schedule(path: Path, schedule: ScheduleSpec | Literal[False], *, trial: bool = False) -> bool:
+    """Change `backup.schedule`, which the file has. A map keeps its layout, and the values that stay their spelling."""
+    document = read_document(path)
+    place = find_entry(_map_of(document.top("backup")), "schedule")
+    old_map = _map_of(place)
+    text = schedule_text(schedule)
+    new = yaml.safe_load(text)
+    text_edits = [yaml_edits.replace_node(place.value, text)] if place else []
+    if old_map and old_map.value and schedule:
+        before = written_schedule(reader.load(path).backup.schedule or ScheduleSpec())
+        changed = {
+            key: value for key, value in written_schedule(schedule).items() if before.get(key) != value
+        }
+        new = document.data["backup"]["schedule"] | changed
+        text_edits = yaml_edits.set_values(document.text, old_map, changed)
+    elif place and old_map and not old_map.flow_style:  # the value moves up to its key
+        text_edits = [TextEdit(place.key.end_mark.index, place.end, f": {text}")]
+
+    def change_data(data: Data) -> None:
+        data["backup"]["schedule"] = new
+
+    return _write(
+        document, Edit(change_data, text_edits, place, f"`schedule: {text}` under `backup`"), trial=trial
+    )
+
+
+def schedule_text(schedule: ScheduleSpec | Literal[False]) -> str:
+    """Spell the value of `backup.schedule` in its shortest form."""
+    if not schedule:
+        return "false"
+    values = written_schedule(schedule)
+    if values.keys() == {"every"}:
+        return str(values["every"])
+    return f"{{{', '.join(f'{key}: {value}' for key, value in values.items())}}}"
 
 
 def set_cluster_id(path: Path, id: int) -> None:

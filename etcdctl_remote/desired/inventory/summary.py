@@ -10,11 +10,14 @@ import re
 from collections.abc import Iterator
 from dataclasses import asdict
 
-from .model import ClientSpec, ClusterSpec, NodeSpec
+from ...values.quantities import exact_size
+from .durations import duration
+from .model import ClientSpec, ClusterSpec, NodeSpec, ScheduleSpec
 
 HASHED = "#"  # the prefix of a hashed value
 RECIPIENT = "pki.shared.recipients."  # the prefix of the key for each operator's public key
 ADDRESS = "addresses."  # the prefix of the key for each node's address
+SCHEDULE = "backup.schedule"  # the key of the timer, and the prefix of those for its interval and limits
 _PLAIN = re.compile(r"[0-9.]+[a-z]{0,2}|true|false")  # values that cannot be private, such as 30m
 
 
@@ -43,6 +46,7 @@ def summary(cluster: ClusterSpec) -> dict[str, str]:
         **{f"clients.{client.name}": _access(client) for client in cluster.clients},
         **{recipient_key(recipient): "listed" for recipient in recipients},
         **dict(_settings(cluster)),
+        **_schedule(cluster),
     }
     return {key: value for key, value in values.items() if value}
 
@@ -76,6 +80,26 @@ def _settings(cluster: ClusterSpec) -> Iterator[tuple[str, str]]:
         yield f"settings.{name}", " ".join(values) if are_plain else _hashes(*values)
 
 
+def _schedule(cluster: ClusterSpec) -> dict[str, str]:
+    schedule = cluster.backup.schedule
+    if not schedule:
+        return {SCHEDULE: "" if schedule is None else "false"}
+    return {SCHEDULE: "on"} | {
+        f"{SCHEDULE}.{key}": str(value) for key, value in written_schedule(schedule).items()
+    }
+
+
+def written_schedule(schedule: ScheduleSpec) -> dict[str, str | int]:
+    """Spell the values of a schedule as an inventory has them."""
+    values = {
+        "every": duration(schedule.every) if schedule.every else None,
+        "keep": schedule.keep,
+        "days": schedule.days,
+        "max_size": exact_size(schedule.max_size) if schedule.max_size else None,
+    }
+    return {key: value for key, value in values.items() if value}
+
+
 def _access(client: ClientSpec) -> str:
     """Hash the client's kind and each of its rights separately, so that a comparison shows added and removed rights."""
     # `readwrite` also counts as `read`, so that a change from `read` to `readwrite` only adds a right.
@@ -84,4 +108,8 @@ def _access(client: ClientSpec) -> str:
 
 
 def _hashes(*texts: str) -> str:
-    return " ".join(sorted({HASHED + hashlib.sha256(text.encode()).hexdigest()[:8] for text in texts}))
+    return " ".join(sorted({HASHED + short_hash(text) for text in texts}))
+
+
+def short_hash(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()[:8]

@@ -7,7 +7,7 @@ A `Node` is PyYAML's, and knows its place in the text. Flow style is `{a: 1}` or
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from yaml.nodes import MappingNode, Node, ScalarNode
@@ -108,6 +108,17 @@ def insert_entry(text: str, node: MappingNode, after: MapEntry, line: str) -> Te
     end = _line_end(text, after)
     separator = "" if text[:end].endswith("\n") else newline  # the file may lack its last line break
     return TextEdit(end, end, f"{separator}{indent}{line}{newline}")
+
+
+def set_values(text: str, node: MappingNode, values: Mapping[str, object]) -> list[TextEdit]:
+    """Give keys of a map these values, which need no quotes. New keys follow its last one."""
+    found = {key: find_entry(node, key) for key in values}
+    edits = [replace_node(entry.value, str(values[key])) for key, entry in found.items() if entry]
+    new_lines = [f"{key}: {values[key]}" for key, entry in found.items() if not entry]
+    for last in entries(node)[-1:]:
+        # Edits at one place are applied in their order, each before the earlier ones.
+        edits += (insert_entry(text, node, last, line) for line in reversed(new_lines))
+    return edits
 
 
 def flow_list(words: Iterable[str]) -> str:

@@ -91,6 +91,8 @@ class TaskPolicy:
     """What the task does for the clients; None if it leaves them alone."""
     keeps_schedule: bool = True
     """Whether the task brings the nodes' backup schedule up to date, if they have one."""
+    sets_schedule: bool = False
+    """Whether the task applies the inventory's `backup.schedule`."""
     changes_members: bool = False
     """Whether the task brings the units' member lists up to date too, so that it can end any member change."""
     repairs_data: bool = False
@@ -141,6 +143,7 @@ class TaskPolicy:
 DEPLOY = TaskPolicy(
     "deploy",
     clients=ClientUpdate(sets_auth=True, admits=True),
+    sets_schedule=True,
     sets_recipients=True,
     ends_rebuild=True,
     ending=Ending("deploy"),

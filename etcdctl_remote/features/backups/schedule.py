@@ -9,22 +9,22 @@ from __future__ import annotations
 import shlex
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, fields, replace
+from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from typing import TypeVar
 from zlib import crc32
 
 from ...desired.host import schedule
 from ...desired.host.schedule import Schedule
 from ...desired.inventory.durations import duration, parse_duration
-from ...desired.inventory.model import ClusterSpec
-from ...engine.confirmation import confirm_and_execute
+from ...desired.inventory.model import ClusterSpec, ScheduleSpec
 from ...engine.rollout.stability import observe_stable
 from ...engine.rollout.uninstall import unschedule_steps
-from ...engine.session.consent import Consent
 from ...engine.session.ownership import may_change, refuse_other_store
 from ...engine.session.session import Session
 from ...errors import Failed, Refused, UsageError, message_without_host, split_answers
+from ...local.background import start_in_background
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState, HostState
 from ...pki.store import Store
@@ -34,6 +34,7 @@ from ...values.quantities import size
 from .steps.schedule import InstallTimer, TakeBackup
 from .stored.on_nodes import OnNode, read_node_schedule
 
+Values = TypeVar("Values", Schedule, ScheduleSpec)
 LATE_AFTER_INTERVALS = 2
 """Intervals without a new backup that count as late. One node may miss its turn; then the next one takes over."""
 _REMOVE_AGAIN = (
@@ -41,27 +42,17 @@ _REMOVE_AGAIN = (
 )
 
 
-@dataclass(frozen=True)
-class ScheduleRequest:
-    """The settings that the flags ask for. None leaves a setting as the nodes have it."""
-
-    every: timedelta | None = None
-    keep: int | None = None
-    days: int | None = None
-    max_size: int | None = None
-
-    def applied_to(self, installed: Schedule) -> Schedule:
-        """Return the installed schedule with the requested settings changed."""
-        settings = {field.name: getattr(self, field.name) for field in fields(self)}
-        return replace(installed, **{name: value for name, value in settings.items() if value is not None})
+def overridden(base: Values, request: ScheduleSpec) -> Values:
+    """Return `base` with the values that `request` sets."""
+    return replace(base, **{name: value for name, value in asdict(request).items() if value is not None})
 
 
-def parse_schedule_flags(every: str, keep: int, days: int, max_size: str) -> ScheduleRequest:
+def parse_schedule_flags(every: str, keep: int, days: int, max_size: str) -> ScheduleSpec:
     """Read the flags; UsageError before any host is asked."""
     interval = parse_duration(every, "--every", schedule.MIN_INTERVAL) if every else None
     if interval is not None:
         schedule.calendar(interval)  # refuses an interval that does not divide an hour or a day
-    return ScheduleRequest(
+    return ScheduleSpec(
         every=interval,
         keep=keep or None,
         days=days or None,
@@ -69,8 +60,8 @@ def parse_schedule_flags(every: str, keep: int, days: int, max_size: str) -> Sch
     )
 
 
-def refuse_mixed(request: ScheduleRequest, *, show: bool, remove: bool) -> None:
-    changes_schedule = request != ScheduleRequest()
+def refuse_mixed(request: ScheduleSpec, *, show: bool, remove: bool) -> None:
+    changes_schedule = request != ScheduleSpec()
     if sum((show, remove, changes_schedule)) > 1:
         raise UsageError(
             "--show, --remove and changes to the schedule cannot be combined", "use only one of them"
@@ -88,16 +79,6 @@ class ScheduleState:
     """The token of the cluster whose certificates are on this computer."""
 
 
-def backup_schedule(session: Session, consent: Consent, request: ScheduleRequest) -> Plan:
-    """Install or change the schedule. It is done once the schedule has taken a backup."""
-    observed = observe(session)
-    schedule_plan = plan(session.cluster, observed, request)
-    if not schedule_plan or not confirm_and_execute(session, consent, schedule_plan, observed.state):
-        return schedule_plan
-    refuse_unfinished(plan(session.cluster, observe(session), request))
-    return schedule_plan
-
-
 def refuse_unfinished(remaining: Plan) -> None:
     """Fail if the plan from a new observation still has steps."""
     if remaining:
@@ -106,14 +87,6 @@ def refuse_unfinished(remaining: Plan) -> None:
             "see `backup.schedule --show`, then run the task again",
             remaining.by_host,
         )
-
-
-def remove(session: Session, consent: Consent) -> Plan:
-    """Remove the schedule from all nodes. The backups stay."""
-    observed = observe(session)
-    if schedule_plan := plan_removal(session.cluster, observed):
-        confirm_and_execute(session, consent, schedule_plan, observed.state)
-    return schedule_plan
 
 
 def paths(cluster: ClusterSpec) -> tuple[str, ...]:
@@ -126,10 +99,11 @@ def observe(session: Session) -> ScheduleState:
     """Observe the members, the schedule's files and the backups."""
     cluster = session.cluster
     certificates = session.certs.load()
+    reports = start_in_background(read_node_reports, session)
     state = observe_stable(session, {node.name: paths(cluster) for node in cluster.nodes})
     refuse_other_store(cluster, certificates, state)
     token = certificates.token if certificates else None
-    return ScheduleState(state, read_node_reports(session), datetime.now(UTC), token)
+    return ScheduleState(state, reports.result(), datetime.now(UTC), token)
 
 
 def read_node_reports(session: Session) -> dict[str, OnNode]:
@@ -137,7 +111,7 @@ def read_node_reports(session: Session) -> dict[str, OnNode]:
     return session.fleet.each(lambda host: read_node_schedule(session.cluster, host), doing="list backups")
 
 
-def plan(cluster: ClusterSpec, observed: ScheduleState, request: ScheduleRequest) -> Plan:
+def plan(cluster: ClusterSpec, observed: ScheduleState, request: ScheduleSpec) -> Plan:
     """Install what is missing or differs, and take a backup if none is recent enough or a node's last run failed."""
     member_hosts = {
         name: host for name, host in observed.state.hosts.items() if _has_member(cluster, host, observed)
@@ -147,7 +121,7 @@ def plan(cluster: ClusterSpec, observed: ScheduleState, request: ScheduleRequest
             f"no reachable node of {cluster.name} has a member; nothing was changed", "run `deploy` first"
         )
     _refuse_undeployed(cluster, member_hosts)
-    desired = request.applied_to(_installed_schedule(observed, member_hosts))
+    desired = overridden(_installed_schedule(observed, member_hosts), request)
     install_steps = tuple(
         step
         for name, host in member_hosts.items()

@@ -1,15 +1,17 @@
-"""The part of a change that keeps the backup schedule current.
+"""The part of a change that keeps the backup schedule current, and applies the inventory's `backup.schedule`.
 
 The schedule's files name the members, etcd's user and etcd's programs. A cluster has a schedule while any of its hosts
 has the timer. `forecast` says what will be done after the task's own `plan`, and `finish` does it. Nothing here may hold
 up a repair, so a problem only makes the task incomplete.
+
+A rebuild applies the key only if no host has a timer: lower limits would delete backups just when they are needed.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal
 
+from ...desired.inventory.model import ClusterSpec, ScheduleSpec
 from ...engine.change import ChangeRun, Part
 from ...engine.session.session import Session
 from ...errors import Problem
@@ -17,71 +19,125 @@ from ...plan.step import Fact, Plan
 from ...plan.steps.node import WriteFiles
 
 if TYPE_CHECKING:
-    from .stored.on_nodes import OnNode
+    from ...desired.host.schedule import Schedule
+    from .schedule import ScheduleState
 
+Wanted = ScheduleSpec | Literal[False]
+"""The schedule that the hosts are to have; False for none."""
 AFTERWARDS = Fact(
     "at the end, the backup schedule is updated where needed, and then takes a backup if one is due"
+)
+GONE = (
+    "the backup timer is gone, if the hosts had one: to get it back, write `schedule: 6h` under `backup` in the "
+    "inventory, and run `deploy`"
 )
 
 
 class SchedulePart(Part):
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: Session, *, sets_schedule: bool, is_rebuild: bool) -> None:
         self._session = session
-        self._earlier_reports: Mapping[str, OnNode] = {}
+        self._sets_schedule = sets_schedule
+        self._is_rebuild = is_rebuild
+        self._wanted: Wanted | None = None  # None while there is nothing to do
 
     def forecast(self, plan: Plan) -> Plan:
-        if not any(host.has_backup_timer for host in self._session.contact.last_seen.values()):
-            return Plan("")
+        hosts = list(self._session.contact.last_seen.values())
+        has_timer = any(host.has_backup_timer for host in hosts)
+        applies_key = self._sets_schedule or (self._is_rebuild and not has_timer)
+        written = self._session.cluster.backup.schedule if applies_key else None
+        if not (has_timer or written):
+            is_gone = self._is_rebuild and written is None and not any(host.installed for host in hosts)
+            return Plan("", notes=(GONE,) if plan and is_gone else ())
+        try:
+            return self._announce(written, has_timer=has_timer) if plan else self._plan_now(written)
+        except Problem as problem:
+            return _not_updated(self._session.cluster, problem)
+
+    def _announce(self, written: Wanted | None, *, has_timer: bool) -> Plan:
+        """Say what follows the task's own steps. Ours depend on their outcome, so they cannot be listed."""
         from . import schedule
 
-        try:
-            self._earlier_reports = schedule.read_node_reports(self._session)
-            if plan:  # the steps depend on its outcome, so they can only be announced
-                return Plan("", notes=(AFTERWARDS,))
-            return _plan_update(self._session, self._earlier_reports)
-        except Problem as problem:
-            return _not_updated(problem)
+        reports = schedule.read_node_reports(self._session) if has_timer else {}
+        installed = schedule.most_common_schedule(reports)
+        self._wanted = _wanted(written, installed)
+        change = _describe_change(written, installed)
+        return Plan("", notes=(Fact(f"at the end, {change}") if change else AFTERWARDS,))
+
+    def _plan_now(self, written: Wanted | None) -> Plan:
+        from . import schedule
+
+        observed = schedule.observe(self._session)
+        installed = schedule.most_common_schedule(observed.reports)
+        self._wanted = _wanted(written, installed)
+        if self._wanted is None:
+            return Plan("")
+        update = _plan_update(self._session, observed, self._wanted)
+        change = _describe_change(written, installed)
+        return update.with_notes([Fact(change)] if update and change else [])
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         shown = change.forecast(self, plan)
-        if not self._earlier_reports or not (plan or shown):  # no schedule, or nothing changes
+        if self._wanted is None or not (plan or shown):  # no schedule, or nothing changes
             return shown
+        from ...plan.steps.timer import ForgetTimer
         from . import schedule
         from .steps.schedule import InstallTimer, TakeBackup
 
-        confirmed = change.confirm(self, plan).allowing(WriteFiles, InstallTimer, TakeBackup)
+        session = self._session
+        kinds = (WriteFiles, InstallTimer, TakeBackup) if self._wanted else (ForgetTimer,)
+        confirmed = change.confirm(self, plan).allowing(*kinds)
         try:
-            if update := _plan_update(self._session, self._earlier_reports):
+            if update := _plan_update(session, schedule.observe(session), self._wanted):
                 confirmed.execute(update)
-                schedule.refuse_unfinished(_plan_update(self._session, self._earlier_reports))
+                schedule.refuse_unfinished(_plan_update(session, schedule.observe(session), self._wanted))
         except Problem as problem:
-            return shown.then(_not_updated(problem))
+            return shown.then(_not_updated(self._session.cluster, problem))
         return shown
 
 
-def _plan_update(session: Session, earlier_reports: Mapping[str, OnNode]) -> Plan:
-    """Plan to install the schedule that most nodes reported before the task. The task may have removed those nodes.
+def _wanted(written: Wanted | None, installed: Schedule | None) -> Wanted | None:
+    """Complete the inventory's wish with what most nodes had before the task, which may remove those nodes."""
+    from . import schedule
 
-    The plan is empty if nothing but a backup is due.
-    """
+    if written is False or installed is None:
+        return written
+    kept = ScheduleSpec(installed.every, installed.keep, installed.days, installed.max_size)
+    return schedule.overridden(kept, written) if written else kept
+
+
+def _describe_change(written: Wanted | None, installed: Schedule | None) -> str:
+    """Say what the inventory changes; empty if nothing."""
+    from ...desired.host.schedule import Schedule
+    from . import schedule
+
+    if not written:
+        return "" if written is None else "the backup timer is removed; its backups stay"
+    desired = schedule.overridden(installed or Schedule(()), written)
+    return "" if desired == installed else f"the hosts schedule backups: {schedule.describe(desired)}"
+
+
+def _plan_update(session: Session, observed: ScheduleState, wanted: Wanted) -> Plan:
+    """Plan to install or remove the schedule. The plan is empty if nothing but a backup is due."""
     from . import schedule
     from .steps.schedule import TakeBackup
 
-    installed = schedule.most_common_schedule(earlier_reports)
-    if installed is None:
-        return Plan("")
-    request = schedule.ScheduleRequest(installed.every, installed.keep, installed.days, installed.max_size)
-    plan = schedule.plan(session.cluster, schedule.observe(session), request)
+    cluster = session.cluster
+    plan = schedule.plan(cluster, observed, wanted) if wanted else schedule.plan_removal(cluster, observed)
     if all(isinstance(step, TakeBackup) for step in plan.steps):
         return Plan("")
-    return Plan(f"update the backup schedule of {session.cluster.name}", plan.stages)
+    return Plan(f"update the backup schedule of {cluster.name}", plan.stages)
 
 
-def _not_updated(problem: Problem) -> Plan:
+def mending_task(cluster: ClusterSpec) -> str:
+    """Name the task that brings the timers in order. `backup.schedule` would turn the inventory's `false` into a timer."""
+    return "deploy" if cluster.backup.schedule is False else "backup.schedule"
+
+
+def _not_updated(cluster: ClusterSpec, problem: Problem) -> Plan:
     hosts = (f"{name}: {message}" for name, message in problem.hosts.items())
     notes = (
         f"the backup schedule is not updated: {problem.what}",
         *hosts,
-        "when that is fixed, run `backup.schedule`",
+        f"when that is fixed, run `{mending_task(cluster)}`",
     )
     return Plan("", notes=notes, left_out=("the backup schedule",), incomplete=True)

@@ -9,6 +9,7 @@ from ...engine.session.session import Session
 from ...observed.state import ClusterState
 from ...values.codes import Coded
 from ..backups.schedule import LATE_AFTER_INTERVALS, is_late, most_common_schedule
+from ..backups.schedule_part import mending_task
 from ..backups.stored.on_nodes import OnNode, read_node_schedule
 
 
@@ -23,7 +24,7 @@ def schedule_faults(session: Session, state: ClusterState) -> Iterator[Coded]:
     ]
     if unscheduled := [node.node for node in serving if not (node.schedule and node.timer_is_on)]:
         message = f"the backup schedule does not run on {', '.join(unscheduled)}"
-        yield Coded("schedule-incomplete", f"{message}: run `backup.schedule`")
+        yield Coded("schedule-incomplete", f"{message}: run `{mending_task(session.cluster)}`")
     failed = [node for node in serving if node.failed]
     for node in failed:
         message = f"{node.node}: its last scheduled backup failed ({node.last_line or node.result})"

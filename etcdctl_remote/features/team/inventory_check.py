@@ -1,25 +1,39 @@
 """Find the changes that another operator's folder has applied, and that this folder's inventory would revert.
 
-A differing value is a deliberate rollback if this folder once had the applied value. Otherwise the inventory is an old
-copy. The journal decides: it has the ids of this folder's runs, and of other runs whose values this inventory has matched.
+The hosts' record has each key's applied value, and its earlier ones. A value that is not among them is a new wish. An
+earlier one comes from an old copy, unless the folder is known to have had the applied value:
+
+- Its journal has the ids of its own runs, and of other runs whose values its inventory has matched.
+- A new checkout has no journal. But if it has a value that a `deploy` brought first, it descends from that run's inventory.
+
+Only the journal excuses a change of access, or bringing back what was replaced. A commit that takes back just the last one
+looks exactly like an old copy, and is told so.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import get_args
 
 from ...desired.etcd.settings import at_release
 from ...desired.etcd.versions import parse_known
-from ...desired.inventory.model import ClientTls, Version
-from ...desired.inventory.summary import HASHED, RECIPIENT, node_of_address, summary
+from ...desired.inventory.model import ClientTls, ClusterSpec, Version
+from ...desired.inventory.summary import (
+    HASHED,
+    RECIPIENT,
+    SCHEDULE,
+    address_key,
+    node_of_address,
+    summary,
+    written_address,
+)
 from ...engine.session.histories import FETCH
 from ...engine.session.session import Session
-from ...engine.session.task_policy import TaskPolicy
+from ...engine.session.task_policy import DEPLOY, TaskPolicy
 from ...errors import Refused, mark_unchanged
-from ...observed.host.change_record import Author, Entry
+from ...observed.host.change_record import Author, Entry, InventoryEntry
 from ...plan.step import Plan
 from ...values.codes import Coded, code_of
 from ...values.dangers import Circumstance, Danger, Purpose
@@ -33,6 +47,8 @@ class Revert:
     our_value: str
     applied: str
     by: Author
+    is_certain: bool = True
+    """False if the record has no earlier values, so that ours may be a new one."""
 
     def __str__(self) -> str:
         if node := node_of_address(self.key):
@@ -68,12 +84,19 @@ class Revert:
             return not self.applied or bool(lost_rights)  # no applied value: the client was removed
         return (self.key, self.applied) == ("auth", "true") or self.key.startswith(RECIPIENT)
 
+    @property
+    def brings_back(self) -> bool:
+        """Whether the revert brings back a node that was removed, or a version that was replaced."""
+        return self.key == "version" or (self.key.startswith("nodes.") and not self.applied)
+
 
 def applies(policy: TaskPolicy, key: str) -> bool:
     """Whether a task brings the cluster to the inventory's value of a key."""
     section = key.partition(".")[0]
     if key.startswith(RECIPIENT):
         return policy.sets_recipients
+    if key.startswith(SCHEDULE):
+        return policy.sets_schedule
     if section in ("auth", "clients"):
         return policy.sets_auth
     if policy.clients and key == f"nodes.{policy.clients.leaving}":  # the node that this task removes
@@ -81,25 +104,104 @@ def applies(policy: TaskPolicy, key: str) -> bool:
     return policy.installs if section == "pki" else policy.writes_units  # `installs`: certificates
 
 
+def leaves_as_it_is(our_values: Mapping[str, str], key: str) -> bool:
+    """Whether an inventory has no wish for a key. For other keys, no value is a wish too: to remove it."""
+    return key not in our_values and key.startswith(("tls.", SCHEDULE))
+
+
 def unseen_changes(session: Session) -> list[Revert]:
-    """List what this inventory would revert, without the default settings that came with another version."""
-    reverts = [revert for revert in unseen_keys(session) if not _is_only_new_address(session, revert)]
-    applied = {revert.key: revert.applied for revert in reverts}
-    try:
-        at_applied_version = summary(at_release(session.cluster, parse_known(applied["version"])))
-    except (KeyError, ValueError):  # no other version was applied, or one that is unknown here
-        return reverts
+    """List what this inventory would revert."""
+    differences = unseen_differences(session)
+    if not (differences and session.records.last):
+        return []
+    applied = session.records.last.inventory
+    last_included = _last_included_deploy(session.cluster, applied)
+
+    def is_revert(difference: Revert) -> bool:
+        entry = applied[difference.key]
+        if node := node_of_address(difference.key):  # a revert only if the node has left our address
+            return not entry.value and node not in session.records.removed_nodes
+        if difference.brings_back:
+            return _was_replaced(session.cluster, applied, difference)
+        is_old_copy = entry.may_have_had(difference.our_value) and entry.number > last_included
+        return is_old_copy or difference.changes_access
+
+    return list(filter(is_revert, differences))
+
+
+def unseen_differences(session: Session) -> list[Revert]:
+    """List the keys in which this inventory differs from a run that its journal lacks, or names a removed recipient."""
+    differences = _differences(
+        session.cluster, session.records.last.inventory if session.records.last else {}
+    )
+    if not differences:
+        return []
+    known_runs = set[str]()  # this folder's runs, and those whose values it has matched
+    for past in session.past_entries():
+        known_runs |= {past["run"], *map(str, past.get("runs") or ())}
+    return [each for each in differences if each.by.run not in known_runs or each.readmits_recipient]
+
+
+def _differences(cluster: ClusterSpec, applied: Mapping[str, InventoryEntry]) -> list[Revert]:
+    """List the keys with another value here, except what only follows from `remove: true`, or from the version."""
+    our_values = summary(cluster)
+    differences = [
+        Revert(key, our_values.get(key, ""), entry.value, entry.by, is_certain=entry.earlier is not None)
+        for key, entry in sorted(applied.items())
+        if entry.by and entry.value != our_values.get(key, "") and not leaves_as_it_is(our_values, key)
+    ]
+    if not differences:
+        return []
+    before = _with_marked_nodes(cluster, applied)
+    with suppress(KeyError, ValueError):  # no version was applied, or one that is unknown here
+        before = replace(at_release(before, parse_known(applied["version"].value)), version=cluster.version)
+    explained = summary(before)
+    marked_clients = {f"clients.{client.name}" for client in cluster.retired_clients}
     return [
-        revert
-        for revert in reverts
-        if not revert.key.startswith("settings.") or revert.applied != at_applied_version.get(revert.key, "")
+        each
+        for each in differences
+        if each.applied != explained.get(each.key, "") and each.key not in marked_clients
     ]
 
 
-def _is_only_new_address(session: Session, revert: Revert) -> bool:
-    """Whether an address differs, and not because the node has left ours. Ours is then a wish to move it."""
-    node = node_of_address(revert.key)
-    return bool(node and (revert.applied or node in session.records.removed_nodes))
+def _with_marked_nodes(cluster: ClusterSpec, applied: Mapping[str, InventoryEntry]) -> ClusterSpec:
+    """Return the inventory with the nodes that have `remove: true`, unless their removal is recorded."""
+    listed = {key for key, entry in applied.items() if entry.value}
+    leaving = (node for node in cluster.retired_nodes if f"nodes.{node.name}" in listed)
+    staying = cluster.without(cluster.leaving).nodes
+    return replace(cluster, nodes=(*staying, *leaving), retired_nodes=())
+
+
+def _last_included_deploy(cluster: ClusterSpec, applied: Mapping[str, InventoryEntry]) -> int:
+    """Return the number of the last `deploy` that brought a new value which this inventory has; -1 if there is none.
+
+    Another task applies only some keys, so its inventory may have been an old copy. Only keys that a person writes
+    count: a new default of this program is in every copy.
+    """
+    our_values = summary(_with_marked_nodes(cluster, applied))
+    settings = {
+        f"settings.{name}" for node in cluster.nodes for written in node.written_settings for name in written
+    }
+    included = (
+        entry.number
+        for key, entry in applied.items()
+        if key in settings or key.startswith(("version", "nodes.", "clients.", SCHEDULE))
+        if entry.by and entry.by.task == DEPLOY.task
+        if entry.value == our_values.get(key, "") and not entry.may_have_had(entry.value)
+    )
+    return max(included, default=-1)
+
+
+def _was_replaced(cluster: ClusterSpec, applied: Mapping[str, InventoryEntry], difference: Revert) -> bool:
+    """Whether the cluster has had our version or our node. A removed name at a new address is a new node."""
+    if difference.key != "version":
+        node = cluster.node(difference.key.removeprefix("nodes."))
+        address = written_address(node)
+        has_addresses = any(node_of_address(key) == node.name for key in applied)
+        return not (address and has_addresses) or address_key(node.name, address) in applied
+    if difference.is_certain:
+        return applied["version"].may_have_had(difference.our_value)
+    return _is_upgrade(difference) or difference.by.task == "downgrade"
 
 
 def moved_elsewhere(session: Session) -> dict[str, Coded]:
@@ -112,25 +214,7 @@ def moved_elsewhere(session: Session) -> dict[str, Coded]:
 
 
 def version_was_changed_elsewhere(session: Session) -> bool:
-    return any(revert.key == "version" for revert in unseen_keys(session))
-
-
-def unseen_keys(session: Session) -> list[Revert]:
-    """List all keys in which this inventory differs from a change that it never saw, or names a removed recipient."""
-    our_values = summary(session.cluster)
-    last = session.records.last
-    reverts = []
-    for key, entry in sorted(last.inventory.items() if last else ()):
-        if key.startswith("tls.") and key not in our_values:
-            continue
-        if entry.by and entry.value != our_values.get(key, ""):
-            reverts.append(Revert(key, our_values.get(key, ""), entry.value, entry.by))
-    if not reverts:
-        return []
-    known_runs = set[str]()  # this folder's runs, and those whose values it has matched
-    for past in session.past_entries():
-        known_runs |= {past["run"], *map(str, past.get("runs") or ())}
-    return [revert for revert in reverts if revert.by.run not in known_runs or revert.readmits_recipient]
+    return any(revert.key == "version" for revert in unseen_changes(session))
 
 
 def reverted_by_task(policy: TaskPolicy, reverts: Sequence[Revert]) -> list[Revert]:
@@ -152,18 +236,31 @@ def reverted_by_task(policy: TaskPolicy, reverts: Sequence[Revert]) -> list[Reve
 def warn_or_refuse(session: Session, policy: TaskPolicy, reverts: Sequence[Revert]) -> Plan:
     """Return the reverts as notes and dangers of a plan.
 
-    A task that always needs the cluster's name is refused without `--outdated`, if a revert changes access.
+    A task that always needs the cluster's name is refused without `--outdated`, if a revert is a danger.
     """
-    access_changes = [revert for revert in reverts if revert.changes_access]
-    if access_changes and policy.outdated is False:  # None means that the task has no `--outdated`
-        message = f"{session.cluster.source.name} is an old copy: {'; '.join(map(str, access_changes))}"
+    codes = {revert: code for revert in reverts if (code := _danger_code(policy, revert))}
+    if codes and policy.outdated is False:  # None means that the task has no `--outdated`
+        message = f"{session.cluster.source.name} is an old copy: {'; '.join(map(str, codes))}"
         fix = f"{FETCH}. To go on with this one, add `--outdated`"
         raise mark_unchanged(Refused(Coded("inventory-outdated", message), fix))
-    texts = {revert: f"this plan REVERTS another folder's change: {revert}" for revert in reverts}
-    plan = Plan("").with_notes(text for revert, text in texts.items() if revert not in access_changes)
-    code = Purpose.INVENTORY_OUTDATED if policy.outdated else Circumstance.REVERTS_ACCESS
-    plan = plan.with_dangers(Danger(code, texts[revert]) for revert in access_changes)
+    plan = Plan("").with_notes(_warning(revert) for revert in reverts if revert not in codes)
+    plan = plan.with_dangers(
+        Danger(Purpose.INVENTORY_OUTDATED if policy.outdated else code, _warning(revert))
+        for revert, code in codes.items()
+    )
     return plan.with_notes([f"unless you mean to revert that, {FETCH} first"] if reverts else [])
+
+
+def _danger_code(policy: TaskPolicy, revert: Revert) -> Circumstance | None:
+    """Only `deploy` and the rebuilds bring something back unasked: `add-node` and `upgrade` are run for that."""
+    if revert.changes_access:
+        return Circumstance.REVERTS_ACCESS
+    return Circumstance.BRINGS_BACK if revert.brings_back and policy.sets_auth else None
+
+
+def _warning(revert: Revert) -> str:
+    is_certain = revert.is_certain or revert.changes_access or revert.brings_back
+    return f"this plan {'REVERTS' if is_certain else 'MAY REVERT'} another folder's change: {revert}"
 
 
 @contextmanager
@@ -174,8 +271,11 @@ def correct_advice(session: Session, reverts: Sequence[Revert]) -> Iterator[None
     except Refused as refusal:
         upgrade = next(filter(_is_upgrade, reverts), None)
         if upgrade and "other-version" in map(code_of, refusal.hosts.values()):
-            fix = f'{FETCH}, or set `version: "{upgrade.applied}"` in this one'
-            raise mark_unchanged(Refused(Coded("inventory-outdated", str(upgrade)), fix)) from refusal
+            fix = (
+                f'{FETCH}, or set `version: "{upgrade.applied}"` in this one' if len(reverts) == 1 else FETCH
+            )
+            message = "; ".join(map(str, reverts))
+            raise mark_unchanged(Refused(Coded("inventory-outdated", message), fix)) from refusal
         move = next((revert for revert in reverts if node_of_address(revert.key) in refusal.hosts), None)
         if move and code_of(refusal.hosts[node_of_address(move.key)]) == "members-differ":
             raise mark_unchanged(Refused(Coded("inventory-outdated", str(move)), FETCH)) from refusal

@@ -18,14 +18,30 @@ from urllib.parse import urlsplit
 
 from ... import scripts
 from ...desired.inventory import reader
-from ...desired.inventory.summary import ADDRESS, RECIPIENT, address_key, summary, written_address
+from ...desired.inventory.summary import (
+    ADDRESS,
+    RECIPIENT,
+    SCHEDULE,
+    address_key,
+    short_hash,
+    summary,
+    written_address,
+)
 from ...desired.layout import Layout
 from ...engine.session import exposed_cas
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
 from ...errors import Failed, Problem, UsageError, mark_unchanged
 from ...observed.diagnosis.data_loss import peer_url_in_unit
-from ...observed.host.change_record import Author, Entry, Record, SharedCopy, StoreState, WorkLog
+from ...observed.host.change_record import (
+    Author,
+    Entry,
+    InventoryEntry,
+    Record,
+    SharedCopy,
+    StoreState,
+    WorkLog,
+)
 from ...pki import history
 from ...pki.generation import Generation
 from ...pki.history import Stamp
@@ -65,7 +81,8 @@ class Recorder:
         self._checked_cas: tuple[str, ...] = ()  # the CAs that are known to have no new, unshared key
         self._started = False  # whether a confirmed plan has begun
         self._summary = summary(session.cluster)  # the inventory's values, by key
-        self._unseen_keys = {revert.key for revert in inventory_check.unseen_keys(session)}
+        self._unseen_keys = {revert.key for revert in inventory_check.unseen_differences(session)}
+        self._entries_at_start = self._record.inventory
         generation = session.certs.readable()
         root = session.certs.store().root
         self._parts_at_start = history.parts(root, generation) if generation and policy.installs else {}
@@ -161,7 +178,7 @@ class Recorder:
         return Plan("")
 
     def _follow_own_edits(self) -> None:
-        """Record what `upgrade`, `remove-node` and `readdress` edit in the inventory. Other edits were not applied."""
+        """Record what tasks such as `upgrade` and `remove-node` edit in the inventory. Other edits were not applied."""
         with suppress(UsageError):
             edited = summary(reader.load(self._session.cluster.source))
             keys = {key for key in self._summary.keys() - edited.keys() if key.startswith("nodes.")}
@@ -169,6 +186,8 @@ class Recorder:
                 keys |= {key for key in self._summary.keys() ^ edited.keys() if key.startswith(ADDRESS)}
             if edited["version"] != self._summary["version"]:  # the default settings depend on the version
                 keys |= {key for key in (*self._summary, *edited) if key.startswith(("version", "settings."))}
+            if self._policy.task == "backup.schedule":
+                keys |= {key for key in edited if key.startswith(SCHEDULE)}
             self._summary |= {key: edited.get(key, "") for key in keys}
 
     def _update(self, *, again: bool = False) -> None:
@@ -185,7 +204,7 @@ class Recorder:
             self._record = replace(self._record, token=token_of(generation), store=state)
             self._record = replace(self._record, shared=self._share(state, again=again))
 
-    def _inventory_entries(self) -> Mapping[str, Entry]:
+    def _inventory_entries(self) -> Mapping[str, InventoryEntry]:
         """Return the record's inventory entries, updated with the values that this task applies.
 
         An entry that another folder has changed is overwritten only once a confirmed plan has started.
@@ -196,11 +215,20 @@ class Recorder:
             applies = inventory_check.applies(self._policy, key)
             if key in self._unseen_keys and not (applies and self._started):
                 continue
-            if not (applies or self._follows_recipient(key)):
+            if not (applies or self._follows_recipient(key)) or inventory_check.leaves_as_it_is(
+                self._summary, key
+            ):
                 continue
             if key not in entries or entries[key].value != value:
-                entries[key] = Entry(value, self._author)
+                entries[key] = self._new_entry(entries.get(key), value)
         return entries
+
+    def _new_entry(self, former: InventoryEntry | None, value: str) -> InventoryEntry:
+        number = 1 + max((entry.number for entry in self._entries_at_start.values()), default=0)
+        if former:
+            return former.replaced_by(value, self._author, number)
+        was_missing = "version" in self._entries_at_start  # otherwise no whole inventory was recorded before
+        return InventoryEntry(value, self._author, (short_hash(""),) if was_missing else (), number)
 
     def _addresses_in_units(self) -> set[str]:
         """Return the keys of the addresses that the members have, so that a move is recorded without an earlier record."""
@@ -264,11 +292,16 @@ class Recorder:
         return self._record.shared
 
     def _record_for(self, name: str) -> Record:
-        """Return a host's new record. A task that installs nothing changes only the author: its store may be outdated."""
+        """Return a host's new record. A task that installs nothing may have an outdated store, and keeps the host's."""
         if self._policy.installs:
             return self._record
         host = self._session.records.hosts.get(name)
-        return replace(host.record if host and host.record else self._blank_record, by=self._author)
+        record = host.record if host and host.record else self._blank_record
+        entries = self._record.inventory.items()
+        own_entries = {
+            key: entry for key, entry in entries if key.startswith(SCHEDULE) and entry.by == self._author
+        }
+        return replace(record, by=self._author, inventory={**record.inventory, **own_entries})
 
     def _records_on_hosts(self) -> dict[str, Record]:
         records = {name: host.record for name, host in self._session.records.hosts.items() if host.record}

@@ -16,7 +16,7 @@ from pydantic import AfterValidator, Field, TypeAdapter
 
 from ... import scripts
 from ...desired.inventory.model import ClusterSpec
-from ...desired.inventory.summary import RECIPIENT
+from ...desired.inventory.summary import RECIPIENT, short_hash
 from ...desired.layout import Layout
 from ...pki.history import Stamp
 from ...remote.host import Command, Host
@@ -28,6 +28,7 @@ Word = Annotated[str, Field(pattern=r"^[A-Za-z0-9_][A-Za-z0-9._:-]{0,199}$")]
 Number = Annotated[int, Field(ge=0, le=untrusted.MAX_INT64)]
 MAX_WORK_NUMBER = 10**9
 MAX_UNFINISHED = 50
+MAX_EARLIER = 16  # earlier values of one key; an older one counts as new
 T = TypeVar("T")
 
 
@@ -51,6 +52,25 @@ class Entry:
 
     value: Text
     by: Author | None
+
+
+@dataclass(frozen=True)
+class InventoryEntry(Entry):
+    """The applied value of an inventory key, with those that it has replaced. An empty value means no such key."""
+
+    earlier: tuple[Word, ...] | None = None
+    """Their hashes, oldest first. None if a release before 0.8.0 has set the value."""
+    number: Annotated[int, Field(ge=0)] = 0
+    """Orders the runs that have set values, because the operators' clocks differ."""
+
+    def may_have_had(self, value: str) -> bool:
+        return self.earlier is None or short_hash(value) in self.earlier
+
+    def replaced_by(self, value: str, by: Author, number: int) -> InventoryEntry:
+        known = (short_hash(""),) if self.earlier is None else self.earlier
+        last = short_hash(self.value)
+        earlier = (*(other for other in known if other != last), last)
+        return InventoryEntry(value, by, earlier[-MAX_EARLIER:], number)
 
 
 @dataclass(frozen=True)
@@ -126,7 +146,7 @@ class Record:
     """The hash of the cluster token."""
     store: StoreState | None = None
     """None if it is unknown. The host is then judged by its certificates."""
-    inventory: Mapping[Text, Entry] = field(default_factory=dict)
+    inventory: Mapping[Text, InventoryEntry] = field(default_factory=dict)
     """The inventory's settings, as `desired/inventory/summary.py` lists them. A removed one stays, with an empty value."""
     shared: SharedCopy | None = None
     format: Literal[1] = 1

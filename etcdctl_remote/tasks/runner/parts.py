@@ -86,7 +86,7 @@ def _run(
         if managed and not (policy.clients or policy.writes_units):
             yield LastEndpoint(session)
         if managed and policy.keeps_schedule:
-            yield SchedulePart(session)
+            yield SchedulePart(session, sets_schedule=policy.sets_schedule, is_rebuild=is_rebuild)
         if managed:
             yield WarningsPart(session, policy, reverts)
         if managed and policy.sets_recipients and cluster.pki.shared:

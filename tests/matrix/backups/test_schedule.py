@@ -227,3 +227,46 @@ def test_removal_and_destroy_delete_the_schedule_but_keep_backups(deployed: Lab)
         drive.must(deployed, *words)
         assert each(deployed.nodes, lambda node: execute(node, SCHEDULE_FILES)) == [""] * 3
         assert backup_files(deployed) == before
+
+
+def test_the_inventory_s_timer_comes_with_the_first_deploy_and_comes_back(lab_factory):
+    lab = lab_factory(nodes=1)
+    destroy = ("destroy", "--confirm", lab.name)
+
+    def installed():
+        """Return the interval and the `keep` of the running timer. `--show` fails without a recent backup."""
+        report = drive.document(lab, "backup.schedule", "--show")
+        assert all(row["scheduled"] for row in report["nodes"])
+        assert "nothing to do" in drive.must(lab, "plan").out
+        return report["schedule"]["every_seconds"], report["schedule"]["keep"]
+
+    drive.edit(lab, backup="{schedule: 6h}")
+    drive.deploy(lab)
+    assert installed() == (21600, 14)
+    assert drive.document(lab, "status")["advice"] == []
+
+    pids = drive.pids(lab)
+    drive.must(lab, "backup.schedule", "-y", "--keep", "3")
+    assert "backup: {schedule: {every: 6h, keep: 3}}" in lab.inventory.read_text("utf-8")
+    drive.edit(lab, backup="{schedule: 12h}")
+    drive.must(lab, "deploy", "-y")
+    assert installed() == (43200, 3)
+    assert drive.pids(lab) == pids
+
+    drive.must(lab, "backup")
+    drive.must(lab, *destroy)
+    drive.must(lab, *destroy, "--undo")
+    assert installed() == (43200, 14)
+
+    drive.must(lab, *destroy, "--delete-data")
+    drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
+    assert installed() == (43200, 14)
+
+    drive.edit(lab, backup="{schedule: false}")
+    drive.must(lab, "deploy", "-y")
+    assert execute(lab.nodes[0], SCHEDULE_FILES) == ""
+    assert any(backup_files(lab).values())
+
+    drive.edit(lab, backup="{}")
+    drive.must(lab, *destroy)
+    assert "the backup timer is gone" in drive.must(lab, *destroy, "--undo").err

@@ -34,6 +34,13 @@ def test_a_new_checkout_rolls_a_setting_back_and_says_whose_it_was(lab3, tmp_pat
     assert "4294967296" not in execute(lab3.nodes[0], "systemctl cat etcd")
     assert drive.document(lab3, "status")["advice_codes"] == ["inventory-outdated"]
 
+    # A value that the cluster never had is an ordinary change, in whichever folder.
+    newer = folders.copy(checkout, tmp_path / "newer", "*.jsonl")
+    drive.edit(newer, settings="{quota-backend-bytes: 3221225472}")
+    assert drive.document(newer, "status")["advice_codes"] == []
+    planned = drive.run(newer, "plan")
+    assert (planned.code, "REVERT" in planned.out + planned.err) == (exit_codes.CHANGES, False), planned
+
 
 @pytest.mark.preinstalled
 def test_client_unknown_to_this_folder_loses_its_access_only_with_allow(lab_factory, tmp_path):

@@ -16,13 +16,12 @@ import pytest
 
 from etcdctl_remote.desired.host import schedule
 from etcdctl_remote.desired.host.schedule import Schedule
-from etcdctl_remote.desired.inventory.model import BackupSpec, CaKeySpec, PkiSpec
+from etcdctl_remote.desired.inventory.model import BackupSpec, CaKeySpec, PkiSpec, ScheduleSpec
 from etcdctl_remote.engine.rollout import planner
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.features.backups.save import seal_pki
 from etcdctl_remote.features.backups.schedule import (
-    ScheduleRequest,
     ScheduleState,
     cron,
     is_late,
@@ -46,7 +45,7 @@ from tests.simulation.cluster import ClusterWorld, Crash, run
 
 AT = datetime(2026, 11, 21, 6, 0, 0, tzinfo=UTC)
 HOUR = timedelta(hours=1)
-NO_OPTIONS = ScheduleRequest()
+NO_OPTIONS = ScheduleSpec()
 
 
 def manifest(at: datetime) -> Manifest:
@@ -82,11 +81,11 @@ def observe_schedule(desired: DesiredState, world: ClusterWorld, at: datetime = 
     return ScheduleState(state, reports, at, desired.generation.token)
 
 
-def plan_schedule(desired: DesiredState, world: ClusterWorld, request: ScheduleRequest = NO_OPTIONS) -> Plan:
+def plan_schedule(desired: DesiredState, world: ClusterWorld, request: ScheduleSpec = NO_OPTIONS) -> Plan:
     return plan(desired.cluster, observe_schedule(desired, world), request)
 
 
-def scheduled_world(desired: DesiredState, request: ScheduleRequest = NO_OPTIONS) -> ClusterWorld:
+def scheduled_world(desired: DesiredState, request: ScheduleSpec = NO_OPTIONS) -> ClusterWorld:
     """Return a deployed cluster with the schedule installed."""
     world = deployed_world(desired)
     run(plan_schedule(desired, world, request), world)
@@ -123,9 +122,9 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
 
 def test_options_that_are_not_given_keep_their_values(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
-    world = scheduled_world(desired, ScheduleRequest(every=HOUR, keep=5))
+    world = scheduled_world(desired, ScheduleSpec(every=HOUR, keep=5))
     assert not plan_schedule(desired, world)
-    run(plan_schedule(desired, world, ScheduleRequest(max_size=1 << 30)), world)
+    run(plan_schedule(desired, world, ScheduleSpec(max_size=1 << 30)), world)
     assert installed_schedules(desired, world) == {
         Schedule(("n1", "n2", "n3"), every=HOUR, keep=5, max_size=1 << 30)
     }
@@ -133,7 +132,7 @@ def test_options_that_are_not_given_keep_their_values(tmp_path: Path) -> None:
 
 def test_node_with_an_outdated_schedule_gets_the_majoritys_schedule(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
-    world = scheduled_world(desired, ScheduleRequest(every=HOUR))
+    world = scheduled_world(desired, ScheduleSpec(every=HOUR))
     old = schedule.files(desired.cluster, Schedule(("n1", "n2", "n3"), every=6 * HOUR), "n1")
     world.write_files("n1", old)
     changes = plan_schedule(desired, world)
@@ -144,7 +143,7 @@ def test_node_with_an_outdated_schedule_gets_the_majoritys_schedule(tmp_path: Pa
 
 def test_a_script_of_a_former_release_is_replaced(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
-    world = scheduled_world(desired, ScheduleRequest(every=HOUR, keep=5))
+    world = scheduled_world(desired, ScheduleSpec(every=HOUR, keep=5))
     for name in world.machines:
         script, *_ = schedule.files(desired.cluster, Schedule(("n1", "n2", "n3"), every=HOUR, keep=5), name)
         former = script.data.decode().replace(f"name={name}\n", "")  # as a former release wrote it
@@ -160,7 +159,7 @@ def test_a_script_of_a_former_release_is_replaced(tmp_path: Path) -> None:
 
 def test_new_node_gets_the_schedule_of_the_other_nodes(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
-    world = scheduled_world(desired, ScheduleRequest(every=HOUR))
+    world = scheduled_world(desired, ScheduleSpec(every=HOUR))
     for path in schedule.file_paths(desired.cluster):
         del world.machines["n3"].paths[path]
     assert {step.host for stage in plan_schedule(desired, world).stages for step in stage.steps} == {"n3"}
@@ -201,7 +200,7 @@ def test_unreachable_node_keeps_its_turn_only_if_already_scheduled(tmp_path: Pat
         hosts = {name: host for name, host in observed.state.hosts.items() if name != "n3"}
         state = replace(observed.state, hosts=hosts, unreachable={"n3": "timed out"})
         reports = {name: each for name, each in observed.reports.items() if name != "n3"}
-        return plan(desired.cluster, replace(observed, state=state, reports=reports), ScheduleRequest())
+        return plan(desired.cluster, replace(observed, state=state, reports=reports), ScheduleSpec())
 
     assert not without_n3(scheduled_world(desired))
 
@@ -228,14 +227,14 @@ def test_a_timer_that_was_switched_off_is_started(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     observed = observe_schedule(desired, scheduled_world(desired))
     reports = {**observed.reports, "n2": replace(observed.reports["n2"], timer_is_on=False)}
-    changes = plan(desired.cluster, replace(observed, reports=reports), ScheduleRequest())
+    changes = plan(desired.cluster, replace(observed, reports=reports), ScheduleSpec())
     # One step on n2, which changes no file.
     assert [(step.host, step.diff) for stage in changes.stages for step in stage.steps] == [("n2", "")]
 
 
 def test_no_backup_for_two_intervals_is_late(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
-    world = scheduled_world(desired, ScheduleRequest(every=HOUR))
+    world = scheduled_world(desired, ScheduleSpec(every=HOUR))
     reports = observe_schedule(desired, world).reports
     hourly = Schedule((), every=HOUR)
     assert not is_late(reports, hourly, AT)
@@ -244,7 +243,7 @@ def test_no_backup_for_two_intervals_is_late(tmp_path: Path) -> None:
     assert is_late({}, Schedule(()), AT)
 
     # A late schedule gets a backup at once, and no other change.
-    changes = plan(desired.cluster, observe_schedule(desired, world, AT + 3 * HOUR), ScheduleRequest())
+    changes = plan(desired.cluster, observe_schedule(desired, world, AT + 3 * HOUR), ScheduleSpec())
     assert {type(step) for stage in changes.stages for step in stage.steps} == {TakeBackup}
 
 
@@ -285,7 +284,7 @@ def test_destroy_removes_the_backup_timer_first(tmp_path: Path) -> None:
 def test_conflicting_or_invalid_flags_are_refused() -> None:
     hourly = parse_schedule_flags(every="1h", keep=0, days=0, max_size="")
     for request, flags in (
-        (ScheduleRequest(), {"show": True, "remove": True}),
+        (ScheduleSpec(), {"show": True, "remove": True}),
         (hourly, {"show": False, "remove": True}),
         (hourly, {"show": True, "remove": False}),
     ):

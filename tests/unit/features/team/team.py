@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import json
+import os
 import shutil
+import subprocess
+import sys
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
@@ -24,6 +27,11 @@ from tests.simulation.fake_hosts import LocalHost, fake_session
 
 NODES = {f"n{number}": f"192.0.2.{number}" for number in (1, 2, 3)}
 RENEW = TaskPolicy("rotate-certs", writes_units=False)
+DEPLOY_AS_RELEASED = """
+import json, pathlib, sys
+from tests.unit.operations.team.team import OperatorFolder
+OperatorFolder(pathlib.Path(sys.argv[1])).write_inventory(**json.loads(sys.argv[2])).deploy()
+"""
 
 
 @dataclass
@@ -121,3 +129,9 @@ class OperatorFolder:
     @property
     def certificates(self):
         return self.unchecked_session().certs.load().credentials
+
+
+def deploy_as_released(source, folder, **keys):
+    """Let the unpacked `source` of a release deploy from a folder, with these additional inventory keys."""
+    command = [sys.executable, "-c", DEPLOY_AS_RELEASED, folder.path, json.dumps(keys)]
+    subprocess.run(command, cwd=source, env={**os.environ, "PYTHONPATH": str(source)}, check=True)

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import json
-import os
 import subprocess
-import sys
 from dataclasses import replace
 
 import pytest
@@ -15,15 +13,10 @@ from etcdctl_remote.features.team.taking_over import takes_over
 from etcdctl_remote.values.ending import Ending
 from tests import released
 from tests.shells import runs
-from tests.unit.features.team.team import NODES, OperatorFolder
+from tests.unit.features.team.team import NODES, OperatorFolder, deploy_as_released
 
 STATUS = read_policy("status")
 RESTART = upkeep_policy("restart", Ending("restart"))
-DEPLOY_AS_RELEASED = """
-import pathlib, sys
-from tests.unit.operations.team.team import OperatorFolder
-OperatorFolder(pathlib.Path(sys.argv[1])).write_inventory().deploy()
-"""
 
 
 class Killed(Exception):
@@ -113,10 +106,7 @@ def test_a_command_that_no_task_records_is_not_advised(folder, forged):
 def test_a_record_of_a_released_version_counts_as_ended(tmp_path, version):
     source = released.unpack_sources(version, tmp_path / "source")
     folder = OperatorFolder(tmp_path / "a")
-    environment = {**os.environ, "PYTHONPATH": str(source)}
-    subprocess.run(
-        [sys.executable, "-c", DEPLOY_AS_RELEASED, folder.path], cwd=source, env=environment, check=True
-    )
+    deploy_as_released(source, folder)
     assert '"work"' not in folder.node_file("n1").read_text()
 
     session = folder.session()

@@ -15,6 +15,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.engine.confirmation import confirm_and_execute
 from etcdctl_remote.engine.session.session import ConfirmedSession, Guards
 from etcdctl_remote.engine.session.task_policy import TaskPolicy
@@ -108,7 +109,7 @@ def run(monkeypatch):
         outage.may_have_paused = True  # so that Patroni is resumed at the end
         return real_forecast(outage, plan)
 
-    def plan_schedule(session, reports):
+    def plan_schedule(session, observed, wanted):
         return Plan("") if "schedule" in run.events else plan_of("schedule")
 
     def deliver(session, job):
@@ -128,7 +129,9 @@ def run(monkeypatch):
     monkeypatch.setattr(delivery, "survey", lambda *args, ahead: (None, None))
     monkeypatch.setattr(delivery, "forecast", lambda *args: plan_of("clients"))
     monkeypatch.setattr(delivery, "deliver", deliver)
-    monkeypatch.setattr(schedule, "read_node_reports", lambda session: {"n1": SimpleNamespace()})
+    reports = {"n1": SimpleNamespace(schedule=Schedule(("n1",)))}
+    monkeypatch.setattr(schedule, "read_node_reports", lambda session: reports)
+    monkeypatch.setattr(schedule, "observe", lambda session: SimpleNamespace(reports=reports))
     monkeypatch.setattr(schedule_part, "_plan_update", plan_schedule)
     # The schedule may run only certain kinds of steps. Let it run the `Remove` of `plan_of`.
     monkeypatch.setattr(schedule_part, "WriteFiles", Remove)

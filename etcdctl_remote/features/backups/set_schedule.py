@@ -1,0 +1,49 @@
+"""The task `backup.schedule`: install, change or remove the hosts' timer, and keep the inventory's key in step.
+
+An inventory without `backup.schedule` leaves the timer as it is, so it is in step already, and is not edited. The edit comes
+last. After a kill before it, the next run has nothing to do on the hosts, and edits the file.
+"""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from ...desired.host.schedule import Schedule
+from ...desired.inventory import editing
+from ...desired.inventory.model import ClusterSpec, ScheduleSpec
+from ...engine.confirmation import confirm_and_execute
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
+from ...plan.step import Fact, Plan
+from . import schedule
+
+
+def set_schedule(session: Session, consent: Consent, request: ScheduleSpec | Literal[False]) -> Plan:
+    """Apply the flags over the inventory's key; False removes the timer. A schedule is done once it has taken a backup."""
+    cluster = session.cluster
+    wanted = request and _over_inventory(cluster, request)
+    edits_inventory = cluster.backup.schedule not in (None, wanted)
+    if edits_inventory:
+        editing.refuse_uneditable(editing.set_schedule, cluster.source, wanted)
+    observed = schedule.observe(session)
+    plan = schedule.plan(cluster, observed, wanted) if wanted else schedule.plan_removal(cluster, observed)
+    if edits_inventory:
+        plan = plan.with_notes(
+            [Fact(f"{cluster.source.name} gets `schedule: {editing.schedule_text(wanted)}`")]
+        )
+    if plan:
+        confirm_and_execute(session, consent, plan, observed.state)
+    if consent.dry_run:
+        return plan
+    if edits_inventory:
+        editing.set_schedule(cluster.source, wanted)
+    if plan and wanted:
+        schedule.refuse_unfinished(schedule.plan(cluster, schedule.observe(session), wanted))
+    return plan
+
+
+def _over_inventory(cluster: ClusterSpec, request: ScheduleSpec) -> ScheduleSpec:
+    written = cluster.backup.schedule
+    if written is False:
+        written = ScheduleSpec(every=Schedule.every)
+    return schedule.overridden(written, request) if written else request
