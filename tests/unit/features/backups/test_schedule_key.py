@@ -178,7 +178,5 @@ def test_status_does_not_advise_a_new_timer_after_half_a_removal(terminal):
     write_inventory(terminal, "false")
     moments = terminal.kill_points("deploy -y")
     terminal.return_to(next(moment for moment in moments if moment.title.startswith("after n1")))
-    assert (
-        "the backup schedule does not run on n1: run `deploy`"
-        in terminal.run("status -o json").json()["advice"]
-    )
+    advice = terminal.run("status -o json").json()["advice"]
+    assert advice[0].startswith("the backup schedule does not run on n1: run `deploy ")
