@@ -12,6 +12,9 @@ from .authority import Authority, plain_name
 from .inspect import Leaf, is_adopted_leaf, lacking_names
 from .profiles import Kind, Profile
 
+NOTICE = timedelta(days=30)
+"""How long before its end a certificate that was not renewed needs a person."""
+
 
 class Trigger(enum.Enum):
     """Why a leaf is issued."""
@@ -81,13 +84,28 @@ def renewals(changes: Iterable[Change]) -> list[Renewal]:
     return [change for change in changes if isinstance(change, Renewal)]
 
 
+def is_due(leaf: Leaf, ca_end: datetime | None, now: datetime, within: timedelta | None = None) -> bool:
+    """Whether a leaf is due for its age: at most `within` is left, by default a third of its lifetime.
+
+    A leaf that expires with its CA is not renewed early: the next one would expire on the same day. `ca_end` is None
+    on a computer that does not know the CA.
+    """
+    window = leaf.last_third if within is None else within
+    ends_with_ca = ca_end is not None and leaf.not_after >= ca_end
+    return leaf.not_after - now <= window and not ends_with_ca
+
+
+def needs_attention(certificate: Leaf, now: datetime) -> bool:
+    """Whether a leaf or a CA is so near its end that a person must act. A short-lived one has been due for long by then."""
+    return certificate.not_after - now <= min(NOTICE, certificate.last_third / 2)
+
+
 def why_renew(
     leaf: Leaf, profile: Profile, ca: Authority, now: datetime, within: timedelta | None = timedelta(0)
 ) -> list[Reason]:
-    """List the reasons to replace `leaf`. It is due if at most `within` is left; None means a third of its lifetime.
+    """List the reasons to replace `leaf`. `is_due` explains `within`.
 
-    A leaf that expires with its CA is not renewed early: the next one would expire on the same day. A different
-    common name or lifetime is no reason, because a new default would then renew every user's certificates.
+    A different common name or lifetime is no reason, because a new default would then renew every user's certificates.
     """
     is_adopted = is_adopted_leaf(leaf, profile) and not ca.is_external
     if is_adopted:  # from another installer: it may keep extra names, and need not include intermediates
@@ -130,9 +148,7 @@ def _describe_expired(leaf: Leaf, now: datetime) -> str:
 
 
 def _describe_expiring(leaf: Leaf, ca: Authority, now: datetime, within: timedelta | None) -> str:
-    if within is None:
-        within = leaf.last_third
-    if leaf.not_after - now <= within and leaf.not_after < ca.not_after:
+    if is_due(leaf, ca.not_after, now, within):
         return f"expires in {leaf.days_left(now)} days, on {leaf.not_after:%Y-%m-%d}"
     return ""
 

@@ -114,6 +114,16 @@ class BackedUp:
     """The checksum of the manifest's contents."""
 
 
+@dataclass(frozen=True)
+class BackupStored:
+    """A location has taken a sound backup. `features/backups/known.py` explains the fields."""
+
+    taken_at: str
+    drilled: bool
+    lost_keys: str
+    copies_store: bool
+
+
 Event = (
     StageStarted
     | StepStarted
@@ -127,6 +137,7 @@ Event = (
     | Defragmented
     | AtRevision
     | BackedUp
+    | BackupStored
     | Baseline
     | NewerMember
     | StrayData

@@ -21,9 +21,9 @@ Tell = Callable[[str], None]
 
 _NAMES_BY_TYPE: dict[type | tuple[type, ...], str] = {
     str: "run at event task cluster who boot host step title text error message release cluster_id name sha256 manifest why "
-    "kind code member_id log_id decision data wal",
+    "kind code member_id log_id decision data wal taken_at lost_keys",
     int: "pid exit changes number total revision before after acknowledged lost fell_from",
-    bool: "accepted",
+    bool: "accepted drilled copies_store",
     (int, float): "clock seconds longest_gap",
     dict: "arguments",
     list: "stages hosts runs",
@@ -38,6 +38,7 @@ _REQUIRED_FIELDS = {
     "reached": ("at", "release"),
     "defragmented": ("host", "before", "after", "seconds"),
     "backup": ("manifest",),
+    "stored": ("taken_at", "drilled", "lost_keys", "copies_store"),
 }
 """The fields that later runs rely on, besides `run` and `event`."""
 _LINE_START = '{"run": '
@@ -199,7 +200,9 @@ def _is_valid_entry(fields: Mapping[str, Any]) -> bool:
         if value is not None and name in _FIELD_TYPES and not isinstance(value, _FIELD_TYPES[name]):
             return False
     event = fields.get("event")
-    if fields.get("run") is None or event is None or not _is_valid_time(fields.get("at")):
+    if fields.get("run") is None or event is None:
+        return False
+    if not all(_is_valid_time(fields.get(name)) for name in ("at", "taken_at")):
         return False
     if any(fields.get(name) is None for name in _REQUIRED_FIELDS.get(event, ())):
         return False

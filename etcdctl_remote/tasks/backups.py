@@ -27,6 +27,9 @@ from .runner.running import (
 if TYPE_CHECKING:
     from ..engine.session.consent import Consent
     from ..engine.session.session import Session
+    from ..engine.session.user_interface import UserInterface
+    from ..features.backups.publish import SavedBackup
+    from ..features.backups.save import BackupRequest
     from ..plan.step import Plan
 
 
@@ -59,37 +62,50 @@ def backup_save(
     Example: `etcdctl-remote backup`
     """
     from ..console.run.progress import progress
-    from ..desired.inventory.reader import load
-    from ..features.backups.locations.open import open_backup_stores
-    from ..features.backups.save import BackupRequest, refuse_locked_out, seal_pki
-    from ..features.backups.save import backup as operation
+    from ..features.backups.save import BackupRequest
     from ..features.backups.views.backup_results import saved_document, saved_text
     from ..features.members import arguments
-    from .runner.open_session import catch_up, open_session
 
     out = screen(output)
     path = choose_inventory(inventory)
     arguments.refuse_unknown_names(path, node)
-    cluster = load(path)
-    refuse_locked_out(cluster)  # if our own key could not decrypt the backup
-    stores = open_backup_stores(cluster, user_interface(out).password)
-    if with_pki:
-        catch_up(path, user_interface(out))  # update the local certificate store from the shared one
-    pki = seal_pki(cluster) if with_pki else b""  # the certificate store, as an encrypted archive
-    journal_flags = {"node": node, "drill": drill, "with_pki": with_pki, "accept": accept}
-    with progress(out) as listen, work_folder() as folder:
-        ui = user_interface(out, listen)
-        policy = read_policy("backup", mode="command")  # may run commands on hosts, without the lock
-        with open_session(path, policy, ui=ui, arguments=journal_flags) as session:
-            request = BackupRequest(drill, node, pki, accept, partial)
-            result = operation(session, stores, folder, request)
-            if result.problems and session.journal:
-                session.journal.exit = 1
+    request = BackupRequest(drill, node, accept=accept, partial=partial)
+    with progress(out) as listen:
+        result = take_backup(path, user_interface(out, listen), request, with_pki=with_pki)
     for warning in (*result.problems, *result.warnings):
         out.warn(warning)
     out.result(saved_text(result), saved_document(result))
     if result.problems:
         raise Exit(code=1)
+
+
+def take_backup(
+    path: Path, ui: UserInterface, request: BackupRequest, *, with_pki: bool = False
+) -> SavedBackup:
+    """Connect, and take a backup. Unlike the inventory's key, `with_pki` refuses if there is no certificate store."""
+    from ..desired.inventory.reader import load
+    from ..features.backups.locations.open import open_backup_stores
+    from ..features.backups.save import backup, refuse_locked_out, seal_pki
+    from .runner.open_session import catch_up, open_session
+
+    cluster = load(path)
+    refuse_locked_out(cluster)  # if our own key could not decrypt the backup
+    stores = open_backup_stores(cluster, ui.password)
+    if with_pki:
+        catch_up(path, ui)  # update the local certificate store from the shared one
+        request = replace(request, pki=seal_pki(cluster))
+    journal_flags = {
+        "node": request.node,
+        "drill": request.drill,
+        "with_pki": with_pki,
+        "accept": request.accept,
+    }
+    policy = read_policy("backup", mode="command")  # may run commands on hosts, without the lock
+    with work_folder() as folder, open_session(path, policy, ui=ui, arguments=journal_flags) as session:
+        result = backup(session, stores, folder, request)
+        if result.problems and session.journal:
+            session.journal.exit = 1
+    return result
 
 
 @changing_without_question

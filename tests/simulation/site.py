@@ -24,7 +24,7 @@ from tests.simulation.accounts import accounts_in
 from tests.simulation.cluster import ClusterWorld
 from tests.simulation.execution import NamedHost
 from tests.simulation.fake_hosts import command_result
-from tests.simulation.machine import IDENTITY, MARKER, Machine
+from tests.simulation.machine import IDENTITY, MARKER, PKI, Machine
 
 # Saved at import, because a `Terminal` replaces the `run` of every step.
 SEND_AUTH_REQUESTS = ChangeAuth.run
@@ -137,6 +137,7 @@ class SiteHost(NamedHost):
     def run(self, command: Command, stdin=b"", *, check=True):
         answers = {
             "observe/owner": self._owner,
+            "observe/certificates": self._certificates,
             "record/read": self._read_record,
             "team/write": lambda *arguments: self._write_record(stdin, *arguments),
             "clients/observe": self._client_files,
@@ -172,6 +173,20 @@ class SiteHost(NamedHost):
             return ""
         marker = self._text(IDENTITY) if MARKER in self.machine.paths else ""
         return _sections(marker=marker, installed=f"token={self.machine.flag('initial-cluster-token')}")
+
+    def _certificates(self, *layout) -> str:
+        current = f"{PKI}/current/"
+        visible = self.machine.visible_paths().items()
+        files = {path.removeprefix(current): file for path, file in visible if path.startswith(current)}
+        public = {name: file.text.encode() for name, file in files.items() if name.endswith(".crt")}
+        return _sections(
+            facts=f"MainPID={int(self.machine.running)}",
+            stat="\n".join(f"{name}|{file.mode:o}|{file.owner}|{file.group}" for name, file in files.items()),
+            sums="\n".join(f"{file.sha256}  {name}" for name, file in files.items()),
+            certificates="\n".join(
+                f"{name}|{base64.b64encode(pem).decode()}" for name, pem in public.items()
+            ),
+        )
 
     def _read_record(self, certificates, note, record, lock) -> str:
         return _sections(

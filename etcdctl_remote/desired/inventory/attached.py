@@ -93,8 +93,11 @@ def errors(data: object) -> Iterator[InventoryFault]:
         text = f"with `managed: false`, no task applies `remove`; run `remove-node --name {name}` instead"
         yield InventoryFault(("nodes", name, "remove"), text, key=True)
     if mapping(data, "backup").get("schedule") not in (None, False):
-        text = "with `managed: false`, the hosts get no backup timer; remove `schedule`, and run `backup` from cron"
+        text = "with `managed: false`, the hosts get no backup timer; remove `schedule`, and run `maintain` from cron"
         yield InventoryFault(("backup", "schedule"), text, key=True)
+    if mapping(data, "backup").get("with_pki") is True:
+        text = "with `managed: false`, there is no certificate store to back up; remove `with_pki`"
+        yield InventoryFault(("backup", "with_pki"), text, key=True)
     if top_level.get("cluster_id") is None and not mapping(mapping(data, "attach"), "members"):
         # A cluster that has not formed has no ID. Then only `attach.members` tells its members from another etcd.
         yield InventoryFault(

@@ -146,6 +146,9 @@ def errors(backup: Mapping[str, object]) -> Iterator[InventoryFault]:
         if not any(map(value_checks.parse_number, counts)):
             text = "this would keep no backups; set at least one count above 0, such as `last: 7`"
             yield InventoryFault(("backup", "keep"), text, key=True)
+    if backup.get("with_pki") is True and not backup.get("encrypt"):
+        text = "the CA keys are stored only in encrypted form; add recipients to `backup.encrypt`"
+        yield InventoryFault(("backup", "with_pki"), text, key=True)
     to = backup.get("to")
     locations = to if isinstance(to, list) else []
     for number, location in enumerate(locations):

@@ -120,6 +120,7 @@ def _backup(model: schema.Backup, base_dir: Path) -> BackupSpec:
         keep=KeepSpec(**model.keep.model_dump()),
         max_age=parse_duration(model.max_age, "max_age"),
         schedule=_schedule(model.schedule) if isinstance(model.schedule, schema.Schedule) else model.schedule,
+        with_pki=model.with_pki,
     )
 
 

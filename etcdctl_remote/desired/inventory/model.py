@@ -248,6 +248,8 @@ class BackupSpec:
     """The file that decrypts what was encrypted for `encrypt`."""
     keep: KeepSpec = KeepSpec()
     max_age: timedelta = timedelta(days=1)
+    with_pki: bool = False
+    """Whether every backup includes the certificate store."""
     schedule: ScheduleSpec | Literal[False] | None = None
     """False: the hosts have no timer. None: the inventory leaves the timer as it is."""
 

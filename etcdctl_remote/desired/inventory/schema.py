@@ -304,6 +304,7 @@ class Backup(Section):
     identity: LocalPath | None = Field(
         None, description="file with an age identity or an SSH private key that decrypts the backups"
     )
+    with_pki: bool = Field(False, description="add the certificate store to every backup; needs `encrypt`")
     keep: Annotated[Keep, BeforeValidator(section)] = Field(default_factory=Keep)
     max_age: Span = Field(
         "24h",

@@ -41,14 +41,25 @@ WHOLE_RESTORE = BackupUse()
 def refuse_doubtful(newest_first: Sequence[Manifest], marks: Marks, use: BackupUse) -> None:
     """Refuse the first of these backups, if there is a doubt. The others are all that were taken before it."""
     newest = newest_first[0]
-    undone = marked(marks, BackupMark.UNDONE)
-    kept_history = [backup for backup in newest_first if not (backup.is_side or backup.name in undone)]
-    if newest.name in undone:
+    kept_history = _kept_history(newest_first, marks)
+    if newest.name in marked(marks, BackupMark.UNDONE):
         raise _undone(newest, kept_history, marks, use)
     if newest.name in marked(marks, BackupMark.RESTORE_UNDONE):
         raise _undone(newest, [], marks, use)
     if fuller := _before_losses(newest, kept_history, marks):
         raise _fewer_keys(newest, fuller, use)
+
+
+def describe_lost_keys(newest_first: Sequence[Manifest], marks: Marks) -> str:
+    """Say that the newest backup still lacks most keys from before a recent loss; empty if it does not."""
+    history = _kept_history(newest_first, marks)
+    fuller = _before_losses(history[0], history, marks) if history else []
+    return describe_fewer_keys(fuller[0], history[0]) if fuller else ""
+
+
+def _kept_history(newest_first: Sequence[Manifest], marks: Marks) -> list[Manifest]:
+    undone = marked(marks, BackupMark.UNDONE)
+    return [backup for backup in newest_first if not (backup.is_side or backup.name in undone)]
 
 
 def _before_losses(backup: Manifest, history: Sequence[Manifest], marks: Marks) -> list[Manifest]:

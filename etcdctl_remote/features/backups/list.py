@@ -13,6 +13,7 @@ from ...engine.session import prometheus
 from ...engine.session.prometheus import Sample
 from ...errors import Problem
 from ...remote.fleet import Fleet
+from .latest_doubts import describe_lost_keys
 from .locations.store import BackupStore
 from .locations.versioned_buckets import HiddenBackup, hidden_backups, keeps_deleted
 from .stored.damaged_files import without_damaged
@@ -67,6 +68,16 @@ class StoreListing:
             return None
         counting = (backup for backup in self._dated_and_trusted() if backup.counts)
         return max(counting, key=_timestamp, default=None)
+
+    @property
+    def sound(self) -> list[Manifest]:
+        """The backups of known age that have failed no drill, and whose data is not in doubt; the newest first."""
+        return [backup for backup in self._dated_and_trusted() if not (backup.failed or backup.objection)]
+
+    @property
+    def lost_keys(self) -> str:
+        """Say that the newest sound backup lacks most keys of an earlier one, unless that was accepted."""
+        return describe_lost_keys(self.sound, find_marks(self.listing))
 
     def _dated_and_trusted(self) -> Iterator[Manifest]:
         """Yield the backups that are neither dated in the future nor `unproven`."""
@@ -166,7 +177,11 @@ def read_listings(
 
 def write_metrics(path: Path, report: Listings) -> None:
     """Write the textfile for Prometheus."""
-    prometheus.write(path, prometheus.render(_HELP, report.cluster, _samples(report)))
+    prometheus.write(path, exposition(report))
+
+
+def exposition(report: Listings) -> str:
+    return prometheus.render(_HELP, report.cluster, _samples(report))
 
 
 def _samples(report: Listings) -> Iterator[Sample]:

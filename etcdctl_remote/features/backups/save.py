@@ -46,6 +46,7 @@ from ...observed.state import ClusterState
 from ...pki.archive import StoreArchive, pack, tree
 from ...pki.keyring import decrypt, encrypt, read_identities
 from ...pki.store import Store
+from ...plan.events import BackupStored
 from ...plan.journal_entries import Baseline
 from ...plan.requests.choice import member_api
 from ...values.codes import Coded
@@ -55,6 +56,7 @@ from .baselines import baseline_of, newest_backups, read_baselines, revision_fal
 from .damaged_members import SalvageRequest
 from .drill import DrillSite, drill_and_compare
 from .history import choose_history
+from .known import is_elsewhere
 from .locations import store as backups
 from .locations.open import open_backup_stores
 from .newer_advice import describe_newer
@@ -110,7 +112,8 @@ def backup(
         fell_from, losses = _find_loss(session, state, baselines, newer)
         manifest = replace(manifest, fell_from=fell_from)
         problems = (*losses, *problems)
-    saved = publish(reporter, stores, manifest, snapshot, request.pki)
+    pki, pki_problems = _seal_if_wanted(cluster, request)
+    saved = publish(reporter, stores, manifest, snapshot, pki)
     if saved.stored_in and (baseline := baseline_of(cluster, saved.manifest)):
         session.record_event(baseline)
         if request.accept:
@@ -120,13 +123,36 @@ def backup(
         session.ui.tell("the cluster's present data is accepted")
     if not has_store(cluster):  # an attached cluster
         _mention_kubernetes(session, state)
-    fewer_keys = () if request.accept else _fewer_keys(saved.manifest, earlier_backups)
+    is_compared = earlier_backups and not request.accept
+    lost_keys = describe_fewer_keys(earlier_backups[-1], saved.manifest) if is_compared else ""
+    _record_stored(session, saved, lost_keys)
     objections = (history.problem,) if history.objection else _disagreement(manifest)
     return replace(
         saved,
-        problems=(*objections, *problems, *saved.problems),
-        warnings=(*fewer_keys, *_v2_keys(cluster, state)),
+        problems=(*objections, *problems, *pki_problems, *saved.problems),
+        warnings=(*_fewer_keys(lost_keys), *_v2_keys(cluster, state)),
     )
+
+
+def _seal_if_wanted(cluster: ClusterSpec, request: BackupRequest) -> tuple[bytes, list[Coded]]:
+    """Follow `backup.with_pki`. A folder without a certificate store must still save the data."""
+    if request.pki or not cluster.backup.with_pki:
+        return request.pki, []
+    try:
+        return seal_pki(cluster), []
+    except Problem as problem:
+        lack = Coded("store-missing", f"the backup lacks the certificate store: {problem.message}")
+        return b"", [lack.with_fix("`status` says how to get the store", ". ")]
+
+
+def _record_stored(session: Session, saved: SavedBackup, lost_keys: str) -> None:
+    """Journal a sound backup for `status`, which reads no remote location."""
+    manifest = saved.manifest
+    if saved.stored_in and not (manifest.failed or manifest.objection):
+        is_copy = bool(manifest.pki) and any(is_elsewhere(session.cluster, url) for url in saved.stored_in)
+        session.record_event(
+            BackupStored(manifest.taken_at.isoformat(), manifest.drilled, lost_keys, is_copy)
+        )
 
 
 def _mark_accepted(stores: Sequence[backups.BackupStore], saved: SavedBackup) -> list[Coded]:
@@ -204,8 +230,8 @@ def _count_keys(session: Session, snapshot: Path) -> KeyCount | None:
     return KeyCount(revisions.current, keys)
 
 
-def _fewer_keys(manifest: Manifest, earlier_backups: Sequence[Manifest]) -> Iterator[Coded]:
-    if earlier_backups and (fewer := describe_fewer_keys(earlier_backups[-1], manifest)):
+def _fewer_keys(fewer: str) -> Iterator[Coded]:
+    if fewer:
         yield Coded(
             "fewer-keys",
             f"{fewer}. For {LOSS_DAYS} days, that one is kept, and a restore needs a backup's name. If the keys were "

@@ -7,9 +7,10 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Literal
 
 from ...desired.inventory.model import ClusterSpec
+from ...observed.certificates.attached import EXPIRY_WINDOW
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.faults import Fault, diagnose, member_of_row
-from ...observed.diagnosis.finding import StatusFinding
+from ...observed.diagnosis.finding import Layer, StatusFinding
 from ...observed.diagnosis.mixed_versions import version_key
 from ...observed.diagnosis.split import describe_split
 from ...observed.diagnosis.start_obstacles import fails_to_start
@@ -22,6 +23,7 @@ from .status_advice import advise
 
 if TYPE_CHECKING:
     from ...observed.host.change_record import Record
+    from .protection import Protection
 
 State = Literal["healthy", "degraded", "down", "unknown"]
 
@@ -63,6 +65,16 @@ class Status:
     """How far a new connection gets from each member to each other one; empty unless one fails."""
     not_starting: tuple[str, ...] = ()
     """The members whose last start has failed."""
+    protection: Protection | None = None
+
+    def has_expiring_certificate(self, row: StatusRow) -> bool:
+        expiring = (finding for finding in self.findings if finding.advice.code == "certificate-expiring")
+        is_near_end = row.cert_days is not None and row.cert_days < EXPIRY_WINDOW.days
+        # An attached cluster's findings are about files, and name no node.
+        return any(
+            row.node in finding.nodes or (finding.layer is Layer.CONNECTION and is_near_end)
+            for finding in expiring
+        )
 
     @property
     def advice(self) -> tuple[Coded, ...]:

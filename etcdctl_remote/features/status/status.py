@@ -8,15 +8,13 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 from ...desired.inventory.abilities import has_store
-from ...desired.inventory.model import ClusterSpec, TlsSpec
+from ...desired.inventory.model import ClusterSpec
 from ...engine.rollout import pending_change
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.rollout.traces import has_traces, trace_paths
 from ...engine.session import histories
 from ...engine.session.session import Session
 from ...local.background import start_in_background
-from ...observed.certificates.on_node import NodeCertificates
-from ...observed.certificates.pem_files import parse_bundle
 from ...observed.certificates.unloadable_files import with_unusable
 from ...observed.clients.old_port import last_on_old_port
 from ...observed.data.copies import CopyRanking
@@ -26,9 +24,9 @@ from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings, s
 from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Generation
-from ...pki.profiles import Kind
 from ...values.codes import Coded
 from ..backups.baselines import Fall, local_baselines, remember_fall, revision_fall
+from ..backups.known import known_backups
 from ..backups.newer_records import newer_records
 from ..compare.revisions import RevisionGap, observed_gap
 from ..unfinished.in_etcd import has_our_pause
@@ -43,7 +41,9 @@ from .failed_writes import WriteFault
 from .log_events import SLOW, Log
 from .open_access import unfinished_revocation, working_keys
 from .own_installation import not_ours, with_own_advice
+from .protection import Protection, judge_protection, timers_backups
 from .rejected_clients import rejected_clients
+from .renewal import advise_renewal, days_left, used_leaves
 from .report import Status
 from .report import status as report
 from .signal_rules import ToldToStop
@@ -78,6 +78,8 @@ class _StatusFacts:
     gap: RevisionGap | None  # set if the members stay at different revisions
     auth: AuthFindings
     evidence: StatusEvidence | None
+    due_certificates: Sequence[StatusFinding]
+    protection: Protection
 
     @property
     def state(self) -> ClusterState:
@@ -117,6 +119,7 @@ def status(session: Session) -> Status:
             *seen_findings(Layer.UNFINISHED, _urgent_changes(state, facts.unfinished)),
             *on_members,
             *_about_recorded_work(facts.recorded, last_endpoints),
+            *facts.due_certificates,
         ]
     )
     findings = _without_running_work(session, findings)
@@ -129,6 +132,7 @@ def status(session: Session) -> Status:
         last_change=session.records.last,
         copies=facts.doubt.copies,
         revision_fell=bool(facts.fall),
+        protection=facts.protection,
     )
 
 
@@ -143,12 +147,14 @@ def _gather_facts(session: Session) -> _StatusFacts:
     reading_pause = start_in_background(has_our_pause, session)
     asking_auth = start_in_background(ask_about_auth, session)
     reading_baselines = start_in_background(local_baselines, cluster)
+    listing_backups = start_in_background(known_backups, cluster, datetime.now(UTC))
     trying_urls = start_in_background(try_client_urls, session)
     state = session.observer.examine(observe_stable(session, paths, dials, within=SHORT_SETTLE))
     reading_evidence = start_in_background(_read_evidence, session, state)
     trying_writes = start_in_background(write_faults, session, state)
     comparing = start_in_background(observed_gap, session.fleet, state)
     reading_logs = start_in_background(read_recent_logs, session, state)
+    asking_timers = start_in_background(timers_backups, session, state)
     certificates = reading_certificates.result()
     state = with_unusable(state, generation, certificates)
     cert_days = {
@@ -168,6 +174,14 @@ def _gather_facts(session: Session) -> _StatusFacts:
     )
     network = connection_faults(session, state, certificates, prior)
     auth = asking_auth.result() if state.has_quorum else AuthFindings()
+    now = datetime.now(UTC)
+    leaves = {
+        name: used_leaves(on_node, session.observer.running(name).tls)
+        for name, on_node in certificates.items()
+    }
+    protection = judge_protection(
+        cluster, generation, [*listing_backups.result(), *asking_timers.result()], now
+    )
     return _StatusFacts(
         generation,
         network=network,
@@ -181,6 +195,10 @@ def _gather_facts(session: Session) -> _StatusFacts:
         gap=comparing.result(),
         auth=auth,
         evidence=reading_evidence.result(),
+        due_certificates=list(advise_renewal(cluster, generation, leaves, now)),
+        protection=protection
+        if state.has_quorum
+        else replace(protection, warnings=()),  # the repair comes first
     )
 
 
@@ -371,14 +389,3 @@ def _formed_record(generation: Generation | None, state: ClusterState) -> str:
     if generation and generation.formed and not (state.formed or state.unreachable):
         return str(generation.formed)
     return ""
-
-
-def days_left(on_node: NodeCertificates, tls: TlsSpec) -> int | None:
-    """Return the days until the first certificate on the node's disk expires. Those of a port without TLS are unused."""
-    used_files = {
-        f"{kind.stem}.crt" for kind in Kind if (tls.peers if kind is Kind.PEER else tls.clients) != "off"
-    }
-    pems = [file.pem for name, file in on_node.files.items() if name in used_files]
-    expiries = [leaf.not_after for pem in pems for leaf in parse_bundle(pem)[:1]]
-    expiries += [file.leaf.not_after for file in on_node.attached_files if file.leaf and file.is_used]
-    return (min(expiries) - datetime.now(UTC)).days if expiries else None

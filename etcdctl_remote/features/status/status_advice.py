@@ -29,8 +29,6 @@ MAX_LAG = 1000
 """How many raft entries a member must be behind to be reported. A cluster under load is always a few hundred
 apart, and etcd itself refuses to promote a learner only below 90 % of the leader's index."""
 
-CERT_DAYS = 30  # a renewal is advised this many days before a certificate expires
-
 
 def advise(
     cluster: ClusterSpec,
@@ -73,8 +71,6 @@ def advise(
     advice += _advice_for(faults, Fault.RISK)
     if members_answer and not pending:
         advice += with_code("even-voters", _even_voters(cluster, state))
-    still_valid = [row for row in renewable if row not in expired]
-    advice += with_code("certificate-expiring", _advise_renewal(still_valid))
     return tuple(_to_finding(line, faults) for line in advice)
 
 
@@ -240,7 +236,4 @@ def _advise_lag(rows: Sequence[StatusRow]) -> Iterator[str]:
 
 def _advise_renewal(rows: Sequence[StatusRow]) -> Iterator[str]:
     for row in rows:
-        if row.cert_days is None or row.cert_days >= CERT_DAYS:
-            continue
-        when = f"expires in {row.cert_days} days" if row.cert_days >= 0 else "has expired"
-        yield f"{row.node}: a certificate {when}. Run `rotate-certs` to renew it"
+        yield f"{row.node}: a certificate has expired. Run `rotate-certs` to renew it"

@@ -11,6 +11,7 @@ from datetime import datetime, timedelta
 from itertools import pairwise
 
 from ....desired.host.schedule import LOSS_DAYS, LOSS_MIN_KEYS
+from ....values.codes import Coded
 from ....values.quantities import pluralize
 from .manifest import Manifest
 
@@ -50,6 +51,11 @@ def describe_fewer_keys(before: Manifest, after: Manifest) -> str:
     if not is_loss_of_keys(keys_before, keys_after):
         return ""
     return f"{after.name} has {pluralize(keys_after, 'key')}, less than half of the {keys_before} in {before.name}"
+
+
+def advise_lost_keys(description: str) -> Coded:
+    fix = "To get the keys back, see `help recovery`. If they were deleted on purpose, run `backup --accept`"
+    return Coded("fewer-keys", description).with_fix(fix, ". ")
 
 
 def _revision_fell(before: Manifest, after: Manifest) -> bool:

@@ -66,7 +66,9 @@ def _cells(summary: Summary) -> list[Cell]:
         Cell(f"{max(0, members - len(status.unhealthy))} of {members}"),  # the healthy ones
         Cell(status.version or "-"),
         quota_cell(_quota_used(status)),
-        days_cell(_certificate_days(status)),
+        days_cell(
+            _certificate_days(status), expiring=any(map(status.has_expiring_certificate, status.members))
+        ),
         backup,
     ]
 

@@ -14,13 +14,14 @@ from ....console.terminal.tables import GAP, Cell, Table
 from ....observed.data.quota import NEARLY_FULL_SHARE
 from ....observed.health import StatusRow
 from ....observed.host.findings import Finding, Grade, worst_last
-from ....values.quantities import join_words, pluralize, size
+from ....values.quantities import age, join_words, pluralize, size
 from ..report import Status
 from .findings import blocks_of, findings_document
 from .health import error_fields
 
 if TYPE_CHECKING:
     from ....observed.host.change_record import Record
+    from ..protection import Protection
 
 HEADINGS = (
     "NODE",
@@ -57,12 +58,34 @@ def status_table(status: Status, *, terminal: bool = False, commands: Commands |
         below = replace(copies_table(status.copies), followed_by=below)
     return Table(
         HEADINGS,
-        _without_unknown_columns([_status_row(row) for row in status.members]),
+        _without_unknown_columns([_status_row(status, row) for row in status.members]),
         before=(Cell(_state_line(status), STATE_COLOURS[status.state]), Cell(_headline(status), "bold")),
-        after=(*endpoints, *last_change, _tolerance(status)),
+        after=(*endpoints, *last_change, *_protection_lines(status.protection), _tolerance(status)),
         followed_by=_links_table(status, below) if status.links else below,
         optional=(">INDEX", ">TERM", "MEMBER ID", ">IN USE", ">CERT DAYS", ">LAG"),
     )
+
+
+def _protection_lines(protection: Protection | None) -> list[Cell]:
+    if protection is None:
+        return []
+    text = "none is known"
+    if protection.newest and protection.backup_age is not None:
+        where = f", on {protection.newest.host}" if protection.newest.host else ""
+        drill = "" if protection.newest.drilled else ", not drilled"
+        text = f"{age(protection.backup_age)} old{where}{drill}"
+    warnings = (Cell(f"warning: {warning}", "yellow") for warning in protection.warnings)
+    return [Cell(f"newest backup: {text}"), *warnings]
+
+
+def _protection_fields(protection: Protection | None) -> dict[str, object]:
+    backup_age = protection.backup_age if protection else None
+    warnings = protection.warnings if protection else ()
+    return {
+        "backup_age_seconds": None if backup_age is None else int(backup_age.total_seconds()),
+        "warnings": list(warnings),
+        "warning_codes": [warning.code for warning in warnings],
+    }
 
 
 def _without_unknown_columns(rows: list[tuple[Cell | str, ...]]) -> tuple[tuple[Cell | str, ...], ...]:
@@ -121,7 +144,7 @@ def _headline(status: Status) -> str:
     return ", ".join(parts)
 
 
-def _status_row(row: StatusRow) -> tuple[Cell | str, ...]:
+def _status_row(status: Status, row: StatusRow) -> tuple[Cell | str, ...]:
     no_alarms = "none" if row.version else "-"  # only a member that answered has a version
     is_silent = row.unresponsive or row.role == "unreachable"
     return (
@@ -135,15 +158,15 @@ def _status_row(row: StatusRow) -> tuple[Cell | str, ...]:
         _number(row.raft_index),
         _number(row.applied_lag),
         Cell(" ".join(row.alarms), "red") if row.alarms else no_alarms,
-        days_cell(row.cert_days),
+        days_cell(row.cert_days, expiring=status.has_expiring_certificate(row)),
         Cell(row.error, "red"),
     )
 
 
-def days_cell(days: int | None) -> Cell:
+def days_cell(days: int | None, *, expiring: bool) -> Cell:
     if days is None:
         return Cell("-")
-    return Cell(str(days), "red" if days < 30 else "")
+    return Cell(str(days), "red" if expiring or days < 0 else "")
 
 
 def quota_cell(used: float | None) -> Cell:
@@ -209,6 +232,7 @@ def status_document(status: Status) -> dict[str, object]:
         "advice_codes": [line.code for line in status.advice],
         "findings": findings_document(blocks_of(status.findings)),
         "last_change": status.last_change and _last_change(status.last_change),
+        **_protection_fields(status.protection),
         **copies,
         **({"connections": links} if links else {}),
     }

@@ -21,7 +21,7 @@ from ....observed.member import answers
 from ....remote.fleet import Fleet
 from ....remote.host import Host, Tunnel
 from ....values.secret import Secret
-from ..status import days_left
+from ..renewal import days_left
 from .timeline import Counters, MemberReading
 
 PERIOD = 1.0  # seconds between two requests to the member

@@ -217,6 +217,11 @@ def mistakes(text: str) -> list[str]:
             "backup: {max_age: 24}\n",
             "1:19: 24 has no unit; expected a whole number and a unit: 90m (minutes)",
         ),
+        ("backup: {with_pki: true}\n", "1:10: the CA keys are stored only in encrypted form"),
+        (
+            "backup: {with_pki: true}\nmanaged: false\n",
+            "1:10: with `managed: false`, there is no certificate store to back up",
+        ),
         ("backup: {max_age: '24'}\n", "1:19: '24' is not a duration; use a whole number and a unit"),
         ("backup: {max_age: 0h}\n", "1:19: the duration 0h is zero; expected at least 1 and a unit"),
         ("backup: {keep: {last: -1}}\n", "1:23: `last` is -1; expected at least 0"),

@@ -109,13 +109,10 @@ def test_lag_is_measured_against_the_committed_index() -> None:
     assert [row.applied_lag for row in report.members] == [0, 0, 0]
 
 
-def test_expiring_and_expired_certificates_are_reported() -> None:
+def test_expired_certificates_are_reported() -> None:
     state = ClusterState(healthy_hosts())
     report = status(cluster_spec(), state, cert_days={"n1": 30, "n2": 12, "n3": -1})
-    assert report.advice == (
-        "n3: a certificate has expired. Run `rotate-certs` to renew it",
-        "n2: a certificate expires in 12 days. Run `rotate-certs` to renew it",
-    )
+    assert report.advice == ("n3: a certificate has expired. Run `rotate-certs` to renew it",)
 
 
 def test_expired_certificate_gets_advice_to_rotate_not_to_restart() -> None:

@@ -6,6 +6,7 @@ Each test builds a result by hand and renders it: as `plain` text, with `ansi` c
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -118,7 +119,9 @@ def test_unknown_quorum_is_not_shown_as_lost() -> None:
 
 
 def test_trouble_is_red_on_a_terminal() -> None:
-    text = reports.status_table(STATUS).text(ansi)
+    due = seen_findings(Layer.WARNING, [Coded("certificate-expiring", "renew it")], "n2")
+    text = reports.status_table(replace(STATUS, findings=tuple(due))).text(ansi)
+    assert "\x1b[31m12" not in reports.status_table(STATUS).text(ansi), "a short-lived one that is not due"
     # The escape code 32 is green, and 31 is red.
     assert "\x1b[32mleader\x1b[0m" in text
     for red in ("unreachable", "NOSPACE", "12"):  # 12: the days left of n2's certificate

@@ -1,0 +1,103 @@
+"""What `status` says is missing to survive a disaster: a recent backup, and a copy of the CA keys.
+
+These warnings are not findings, because the cluster itself is well: they change no state, and stay out of `advice`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+
+from ...desired.inventory.backup_locations import is_address
+from ...desired.inventory.model import ClusterSpec
+from ...engine.session.session import Session
+from ...errors import UsageError
+from ...observed.state import ClusterState
+from ...pki.authority import BACKDATE
+from ...pki.generation import Generation
+from ...plan.journal_entries import entries, journal_path, read_lines
+from ...values.codes import Coded
+from ...values.quantities import age
+from ..backups.known import KnownBackup
+from ..backups.stored.losses import advise_lost_keys
+
+_WITH_STORE_FILE = ("certs.backup", "certs.restore")
+"""The tasks that write or read a copy of the certificate store."""
+
+
+@dataclass(frozen=True)
+class Protection:
+    at: datetime
+    newest: KnownBackup | None = None
+    warnings: tuple[Coded, ...] = ()
+
+    @property
+    def backup_age(self) -> timedelta | None:
+        return max(self.at - self.newest.taken_at, timedelta(0)) if self.newest else None
+
+
+def timers_backups(session: Session, state: ClusterState) -> list[KnownBackup]:
+    """List the backups that the hosts have taken on their own."""
+    hosts = {name: session.fleet.hosts[name] for name, host in state.hosts.items() if host.has_backup_timer}
+    if not hosts:
+        return []
+    from ..backups.stored.on_nodes import OnNode, read_node_schedule  # noqa: PLC0415 (slow to load)
+
+    answers = session.fleet.spread(hosts, lambda host: read_node_schedule(session.cluster, host))
+    return [
+        KnownBackup(backup.taken_at, drilled=False, host=name)
+        for name, on_node in answers.items()
+        if isinstance(on_node, OnNode)  # drops errors
+        for backup in on_node.backups
+    ]
+
+
+def judge_protection(
+    cluster: ClusterSpec, generation: Generation | None, backups: Sequence[KnownBackup], now: datetime
+) -> Protection:
+    newest = _newest(backups)
+    warnings = list(_advise_backup(cluster, newest, now))
+    stored = _newest([backup for backup in backups if not backup.host])
+    if stored and stored.lost_keys:
+        warnings.append(advise_lost_keys(stored.lost_keys))
+    if generation and not _has_copy_of_keys(cluster, generation, backups):
+        problem = Coded("ca-keys-not-copied", "no copy of the CA keys is known outside this folder")
+        warnings.append(problem.with_fix("run `certs.backup`, and keep its file elsewhere", ": "))
+    return Protection(now, newest, tuple(warnings))
+
+
+def _newest(backups: Sequence[KnownBackup]) -> KnownBackup | None:
+    return max(backups, key=lambda backup: (backup.taken_at, bool(backup.lost_keys)), default=None)
+
+
+def _advise_backup(cluster: ClusterSpec, newest: KnownBackup | None, now: datetime) -> Iterator[Coded]:
+    max_age = cluster.backup.max_age
+    if newest and now - newest.taken_at <= max_age:
+        return
+    fix = "run `maintain`, and let cron run it every hour"
+    if any(map(is_address, cluster.backup.to)):
+        fix += ". If another computer does that, `backup.list` shows its backups"
+    yield Coded("backup-late", f"no backup of the last {age(max_age)} is known").with_fix(fix, ": ")
+
+
+def _has_copy_of_keys(cluster: ClusterSpec, generation: Generation, backups: Sequence[KnownBackup]) -> bool:
+    """Whether the store was copied since its newest CA was made. An external CA has no key here to lose."""
+    own_cas = [ca for ca in generation.authorities.by_port.values() if ca.key is not None]
+    if cluster.pki.shared or not own_cas:
+        return True
+    made_at = max(ca.parsed.not_valid_before_utc for ca in own_cas) + BACKDATE
+    in_backups = (backup.taken_at for backup in backups if backup.copies_store)
+    return any(copied_at >= made_at for copied_at in (*in_backups, *_store_file_times(cluster)))
+
+
+def _store_file_times(cluster: ClusterSpec) -> Iterator[datetime]:
+    runs = set()
+    with suppress(UsageError):  # tasks that write report a journal that cannot be read
+        lines = read_lines(journal_path(cluster.source))
+        for entry in entries(line for line in lines if '"certs.' in line or '"exit": 0' in line):
+            if entry["event"] == "start" and entry.get("task") in _WITH_STORE_FILE:
+                runs.add(entry["run"])
+            elif entry["event"] == "end" and entry["run"] in runs and entry.get("at"):
+                yield datetime.fromisoformat(entry["at"])
