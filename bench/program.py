@@ -43,6 +43,9 @@ class Program:
     def status(self) -> tuple[str, ...]:
         return (*self.argv, "status", "-i", str(self.inventory))
 
+    def maintain(self) -> tuple[str, ...]:
+        return (*self.argv, "maintain", "--yes", "-i", str(self.inventory))
+
     def rotate(self) -> tuple[str, ...]:
         return (*self.argv, "rotate-certs", "--force", "--yes", "-i", str(self.inventory))
 

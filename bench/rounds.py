@@ -123,6 +123,8 @@ class Bench:
         self.measure("ssh true", self.floor.true())
         self.measure("health", self.program.health())
         self.measure("status", self.program.status())
+        self.measure("maintain, first backup", self.program.maintain())
+        self.measure("maintain, nothing due", self.program.maintain())
         self.measure("deploy, nothing to do", self.program.deploy())
         self.measure("rotate-certs", self.program.rotate())
         self.measure("--help", self.program.help())

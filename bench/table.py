@@ -85,6 +85,7 @@ TARGETS = {
         *(Target(f"{task}, {THIS_VERSION}", 1.1, f"{task}, {LAST_RELEASE}") for task in TASKS),
         Target("health", 100, "started"),
         Target("status", 200, "started"),
+        Target("maintain, nothing due", 2, "status"),
         Target("status, peer ports closed", 15, "s"),
         Target("restart", 600, "started"),
         Target("deploy", 800, "started"),
@@ -105,6 +106,7 @@ TARGETS = {
     "far": (
         Target("health", 1.5, "ssh true"),
         Target("status", 2, "ssh true"),
+        Target("maintain, nothing due", 2, "status"),
         Target("deploy, nothing to do", 2, "ssh true"),
         Target("rotate-certs", 5, "ssh true"),
         Target("restart", 8, "ssh true"),

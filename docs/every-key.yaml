@@ -138,5 +138,6 @@ backup:
   encrypt: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p]   # or SSH public keys; default: unencrypted
   identity: ~/.config/age/identity.txt   # the key that decrypts them
   keep: {last: 7, hourly: 0, daily: 7, weekly: 5, monthly: 12}   # the last 7, one a day for 7 days, and so on; 0 turns one off
+  with_pki: true                    # add the certificate store to every backup; needs `encrypt`
   max_age: 24h                      # age limit for the newest backup that passed a test restore
   schedule: {every: 6h, keep: 14, days: 30, max_size: 10G}   # the hosts' own backups; or only `6h`, or false

@@ -11,6 +11,7 @@ ON_ATTACHED = frozenset({
     "status", "overview", "health", "members", "logs", "diagnose", "usage", "compare", "versions", "certs", "may",
     "alarms", "backup", "backup.verify", "backup.prune", "defrag", "compact", "alarms.resolve", "move-leader",
     "restore keys", "remove-node", "restore", "recover", "start", "restart", "replace-node", "check",
+    "maintain",
 })  # fmt: skip
 """The tasks that may run on a cluster that we do not manage."""
 

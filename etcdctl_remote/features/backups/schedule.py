@@ -27,7 +27,6 @@ from ...errors import Failed, Refused, UsageError, message_without_host, split_a
 from ...local.background import start_in_background
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState, HostState
-from ...pki.store import Store
 from ...plan.reconcile import diffs, files_to_write, write_steps
 from ...plan.step import Plan, Stage, Step
 from ...values.quantities import size
@@ -271,23 +270,13 @@ def show(session: Session, program: Path) -> ScheduleReport:
 
 
 def cron(cluster: ClusterSpec, program: Path) -> str:
-    """Return the line for this computer's crontab: a backup with its drill, then a prune.
+    """Return the line for this computer's crontab.
 
-    The certificates are included if this computer has them and `backup.encrypt` has recipients. That needs no prompt:
-    encrypted CA keys are copied as they are. The job runs twice within `backup.max_age`, so one run may fail. The minute
-    depends on the cluster, because one computer may back up several. `%` is escaped: cron reads it as the end of the line.
+    The minute depends on the cluster, because one computer may maintain several. `%` is escaped: cron reads it as the
+    end of the line.
     """
-    inventory = cluster.source.absolute()
-    possible_intervals = [
-        hours for hours in (2, 3, 4, 6, 8, 12, 24) if 2 * timedelta(hours=hours) <= cluster.backup.max_age
-    ]
-    hours = max(possible_intervals, default=1)
-    hour_field = {24: "3", 1: "*"}.get(hours, f"*/{hours}")  # a daily job runs in the hour after 03:00
-    with_pki = cluster.backup.encrypt and Store.beside(cluster).root.exists()
-    flags = ["--with-pki"] if with_pki else []
-    save = shlex.join([str(program), "backup", *flags, "-i", str(inventory)])
-    prune = shlex.join([str(program), "backup.prune", "-y", "-i", str(inventory)])
-    log = shlex.quote(str(inventory.with_name("backup.log")))
     minute = crc32(cluster.name.encode()) % 60
-    command = f"{{ {save} && {prune}; }} >>{log} 2>&1".replace("%", r"\%")
-    return f"{minute} {hour_field} * * * {command}"
+    command = shlex.join([str(program), "maintain", "-y", "-i", str(cluster.source.absolute())]).replace(
+        "%", r"\%"
+    )
+    return f"{minute} * * * * {command}"

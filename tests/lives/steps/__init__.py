@@ -16,6 +16,7 @@ EXCUSED = {
     "help": "it knows no cluster",
     "completion": "it knows no cluster",
     "salvage": "it knows no cluster; `recover` salvages with the same code",
+    "maintain": "it runs the code of `backup`, `backup.prune`, `rotate-certs` and `status`, which all have steps",
     "promote": "it is for learners that were added by hand; `add-node` promotes with the same code",
     **dict.fromkeys(("lab.up", "lab.list", "lab.down"), "it is about hosts, not about their cluster"),
 }

@@ -91,7 +91,7 @@ def test_one_node_takes_a_backup_that_restores(lab: Lab) -> None:
     done = drive.must(lab, "backup.schedule", "-y", "--every", "1d")
     # The task prints a cron line that takes and prunes backups from this computer.
     assert re.search(
-        rf"^\d+ \S+ \* \* \* {{ .* backup -i {lab.inventory} && .* backup.prune -y .*; }} >>\S+ 2>&1$",
+        rf"^\d+ \* \* \* \* \S+ maintain -y -i {lab.inventory}$",
         done.err,
         re.M,
     ), done

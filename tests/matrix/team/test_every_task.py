@@ -34,6 +34,7 @@ NOT_RUN = {
     # These write only on this computer.
     *("init", "salvage", "attach", "help", "completion", "certs.backup", "certs.export", "monitoring"),
     *("diagnose", "overview", "versions"),  # only read; their results depend on this machine
+    "maintain",  # reports an outdated store as a finding: see backups/test_cron_line.py
     "certs.restore",  # catches up: see test_outdated_store.py
 }
 

@@ -1,4 +1,4 @@
-"""`backup.schedule` refuses wrong flags before it contacts a host, and its line for cron has valid flags."""
+"""`backup.schedule` refuses wrong flags before it contacts a host."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.tasks import namespace
 from tests import exit_codes
 from tests.unit.program import run
 
@@ -35,10 +34,3 @@ def test_wrong_input_is_exit_2_and_changes_nothing(
     assert process.stdout == ""
     assert message in process.stderr
     assert [path.name for path in tmp_path.iterdir()] == ["inventory.yaml"]
-
-
-def test_backup_task_accepts_the_flags_of_the_cron_line() -> None:
-    """The suggested line for cron runs `backup -i INVENTORY`. Only tasks that show a plan have `-n`."""
-    names = {name for argument in namespace["backup"].get_arguments() for name in argument.names}
-    assert "i" in names
-    assert "n" not in names, "a task that shows a plan would ask, and nobody is there"

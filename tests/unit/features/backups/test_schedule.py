@@ -16,7 +16,7 @@ import pytest
 
 from etcdctl_remote.desired.host import schedule
 from etcdctl_remote.desired.host.schedule import Schedule
-from etcdctl_remote.desired.inventory.model import BackupSpec, CaKeySpec, PkiSpec, ScheduleSpec
+from etcdctl_remote.desired.inventory.model import CaKeySpec, PkiSpec, ScheduleSpec
 from etcdctl_remote.engine.rollout import planner
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused, UsageError
@@ -300,27 +300,15 @@ def test_cron_line_uses_absolute_quoted_paths(tmp_path: Path) -> None:
     cluster = replace(desired_cluster(tmp_path).cluster, source=Path("/home/ann's/100%/inventory.yaml"))
     # The minute 48 follows from the name demo. `'"'"'` is a quoted apostrophe, and cron needs `%` escaped.
     assert cron(cluster, Path("/opt/x y/etcdctl-remote")) == (
-        "48 */12 * * * { '/opt/x y/etcdctl-remote' backup -i '/home/ann'\"'\"'s/100\\%/inventory.yaml' && "
-        "'/opt/x y/etcdctl-remote' backup.prune -y -i '/home/ann'\"'\"'s/100\\%/inventory.yaml'; } "
-        ">>'/home/ann'\"'\"'s/100\\%/backup.log' 2>&1"
+        "48 * * * * '/opt/x y/etcdctl-remote' maintain -y -i '/home/ann'\"'\"'s/100\\%/inventory.yaml'"
     )
-
-    encrypted = replace(cluster, backup=replace(cluster.backup, encrypt=("age1…",)))
-    assert "--with-pki" not in cron(encrypted, Path("x")), "this folder has no certificates"
-
-    # cron's hour field, by `max_age` in hours. The job runs at least twice within that age; a daily one after 03:00.
-    hour_fields = {48: "3", 24: "*/12", 7: "*/3", 1: "*"}
-    for hours, hour_field in hour_fields.items():
-        line = cron(replace(cluster, backup=replace(cluster.backup, max_age=hours * HOUR)), Path("x"))
-        assert line.startswith(f"48 {hour_field} * * * {{ x backup ")
-
     assert cron(replace(cluster, name="prod"), Path("x")).startswith("19 "), (
         "the minute depends on the cluster's name"
     )
 
 
 @pytest.mark.parametrize("protect", ["none", "passphrase"])
-def test_cron_line_saves_certificates_only_if_backups_are_encrypted(
+def test_cron_can_seal_the_store_without_its_passphrase(
     tmp_path: Path, protect: Literal["none", "passphrase"]
 ) -> None:
     cluster = desired_cluster(tmp_path).cluster
@@ -328,6 +316,4 @@ def test_cron_line_saves_certificates_only_if_backups_are_encrypted(
     cluster = replace(cluster, backup=spec, pki=PkiSpec(ca_key=CaKeySpec(protect)))
     store = Store.beside(cluster, Keyring(cluster.pki.ca_key, lambda what: Secret(b"correct horse")))
     store.save(store.sign_pending(store.prepare(cluster, AT), cluster, AT))
-    assert "{ x backup --with-pki -i " in cron(cluster, Path("x"))
     assert seal_pki(cluster)
-    assert "--with-pki" not in cron(replace(cluster, backup=BackupSpec()), Path("x"))

@@ -1,0 +1,48 @@
+"""Decide which work is due, so that an hour without any takes no lock and writes no journal."""
+
+from __future__ import annotations
+
+from ...desired.inventory.abilities import has_store
+from ...engine.session.session import Session
+from ...errors import Problem
+from ...observed.certificates.report_model import APPLICATION, CertReport, Row, Validity
+from ...pki.generation import Due
+from ...pki.profiles import Kind
+from ...pki.reasons import is_due
+from ..backups.list import Listings
+
+BACKUPS_WITHIN_MAX_AGE = 4
+DUE = Due(within=None)
+"""What `rotate-certs` renews without flags."""
+_LEFT_BY_RENEWAL = frozenset({Validity.DIFFERS_FROM_LAPTOP, Validity.NOT_LOADED, Validity.EXPIRED})
+"""The verdicts on a host that a renewal has missed, because the host was down or the run was killed."""
+
+
+def is_backup_due(listings: Listings) -> bool:
+    """Whether a location lacks a recent backup. One that cannot be read is no reason, unless none can."""
+    interval = listings.max_age / BACKUPS_WITHIN_MAX_AGE
+    newest = [place.newest_drilled for place in listings.places if not place.problem]
+    return not newest or any(not backup or listings.read_at - backup.taken_at > interval for backup in newest)
+
+
+def is_renewal_due(session: Session, report: CertReport) -> bool:
+    """Whether `rotate-certs` has work. If the store cannot tell, the renewal runs and explains why."""
+    if not has_store(session.cluster):
+        return False
+    generation = session.certs.readable()
+    clients = {client.name for client in session.cluster.clients}
+
+    def has_work(row: Row) -> bool:
+        is_client = row.role == APPLICATION
+        if row.leaf is None or row.authority or row.is_withdrawn or (is_client and row.node not in clients):
+            return False
+        kind = Kind.CLIENT if is_client else Kind(row.role)
+        ca_end = generation.authorities.signer(kind).not_after if generation else None
+        return row.verdict in _LEFT_BY_RENEWAL or is_due(row.leaf, ca_end, report.taken)
+
+    if any(map(has_work, report.rows)):
+        return True
+    try:  # the other reasons, such as a new name in the inventory
+        return bool(generation and session.certs.prepare_leaves(DUE).unsaved_changes)
+    except Problem:
+        return True

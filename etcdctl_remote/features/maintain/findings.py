@@ -1,0 +1,112 @@
+"""Pick from the reports of other tasks what needs a person, each with its fix. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from ...errors import Problem
+from ...observed.certificates.report_model import APPLICATION, MILD, CertReport, Flaw, Row, Validity
+from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings
+from ...pki.reasons import needs_attention
+from ...plan.step import Fact, Plan
+from ...values.codes import Coded
+from ...values.quantities import age
+from ..backups.list import Listings, StoreListing
+from ..backups.stored.losses import advise_lost_keys
+from ..status.report import Status
+
+HARMLESS = frozenset({
+    "behind", "change-running", "client-rejected",  # these pass by themselves
+    "even-voters", "no-tls",  # the operator has chosen these
+    "not-checked", "store-missing",  # a fresh checkout; the part that needs the store says so
+})  # fmt: skip
+"""The advice of `status` that is no reason for a mail every hour, while the cluster is healthy."""
+
+
+def as_findings(advice: Iterable[Coded]) -> list[StatusFinding]:
+    return seen_findings(Layer.WARNING, advice)
+
+
+def describe_failure(work: str, problem: Problem) -> Coded:
+    hosts = "".join(f"; {host}: {text}" for host, text in problem.hosts.items())
+    failure = Coded(problem.code, f"{work} failed: {problem.message}{hosts}")
+    return failure.with_fix(problem.hint) if problem.hint else failure
+
+
+def about_health(status: Status) -> list[StatusFinding]:
+    """Take the findings of `status`, except on certificates that are only due: `about_certificates` judges those."""
+    findings = [finding for finding in status.findings if finding.advice.code != "certificate-expiring"]
+    serious = [finding for finding in findings if finding.advice.code not in HARMLESS]
+    if status.state == "healthy":
+        return serious
+    state = Coded("unhealthy", f"{status.cluster} is {status.state}").with_fix("see `status`", ": ")
+    return findings if serious else [*as_findings([state]), *findings]
+
+
+def about_renewal(plan: Plan) -> Iterator[Coded]:
+    if plan.incomplete:
+        reasons = "".join(f"; {note}" for note in plan.notes if not isinstance(note, Fact))
+        problem = Coded("renewal-incomplete", f"the renewal is incomplete{reasons}")
+        yield problem.with_fix("remove the cause, then run `rotate-certs`", ". ")
+
+
+def about_certificates(report: CertReport, status: Status | None) -> Iterator[Coded]:
+    """Name wrong certificates and those that end soon, with one finding for each kind of flaw and its fix."""
+    if report.damaged:
+        yield Coded("wrong-certificate", f"the certificate store cannot be read: {report.damaged}")
+    explained = bool(status and status.state != "healthy")  # `status` says why a member shows none
+    rows_by_flaw: dict[tuple[Validity, str], list[Row]] = {}
+    for row in report.rows:
+        if explained and row.verdict is Validity.NOT_SEEN and row.role != APPLICATION:
+            continue
+        if flaw := _urgent_flaw(row, report):
+            rows_by_flaw.setdefault((flaw.verdict, flaw.fix), []).append(row)
+    for (verdict, fix), rows in rows_by_flaw.items():
+        first = min(rows, key=lambda row: row.days or 0)
+        symptom = next(flaw.symptom for flaw in first.faults if flaw.verdict is verdict)
+        problem = _with_code(verdict, f"{_names(rows)}: {symptom}")
+        yield problem.with_fix(fix) if fix else problem
+
+
+def _urgent_flaw(row: Row, report: CertReport) -> Flaw | None:
+    if row.verdict not in MILD:
+        return row.faults[0]
+    if row.leaf and not row.is_withdrawn and needs_attention(row.leaf, report.taken):
+        return next((flaw for flaw in row.faults if flaw.verdict is Validity.EXPIRING), None)
+    return None
+
+
+def _names(rows: Iterable[Row]) -> str:
+    """Name certificates briefly: `the certificates of n1, n2`, or `the client CA`."""
+    cas = dict.fromkeys(f"the {row.role}" for row in rows if row.authority and row.leaf)
+    owners = dict.fromkeys(row.node for row in rows if not (row.authority and row.leaf))
+    leaves = [f"a certificate of {', '.join(owners)}"] if owners else []
+    return ", ".join((*cas, *leaves))
+
+
+def _with_code(verdict: Validity, problem: str) -> Coded:
+    match verdict:
+        case Validity.EXPIRING:
+            return Coded("certificate-expiring", problem)
+        case Validity.EXPIRED:
+            return Coded("certificate-expired", problem)
+        case Validity.NOT_SEEN:
+            return Coded("not-checked", problem)
+        case _:
+            return Coded("wrong-certificate", problem)
+
+
+def about_backups(listings: Listings, *, backup_follows: bool) -> Iterator[Coded]:
+    """Judge each location. `backup_follows` is for a dry run, whose real run would end the lateness."""
+    for place in listings.places:
+        if place.problem:
+            yield describe_failure("reading the backups", place.problem)
+        elif listings.late(place) and not backup_follows:
+            yield _describe_late(listings, place)
+    if lost_keys := next((place.lost_keys for place in listings.places if place.lost_keys), ""):
+        yield advise_lost_keys(lost_keys)
+
+
+def _describe_late(listings: Listings, place: StoreListing) -> Coded:
+    problem = f"{place.url} has no drilled backup of the last {age(listings.max_age)}"
+    return Coded("backup-late", problem).with_fix("remove the cause, then run `backup`", ": ")

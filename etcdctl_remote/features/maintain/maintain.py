@@ -1,0 +1,180 @@
+"""Do what is due, with the procedures of `backup`, `backup.prune` and `rotate-certs`, and collect what needs a person.
+
+Dangers, and what is done about them:
+
+- Nobody watches. So no plan may stop a member or have a danger, not even at a terminal: see `refuse_harm`.
+- One broken part, such as a full location, could starve the others for months. Each part runs whatever the others did.
+- A mail every hour teaches people to ignore it. A held lock is no finding, until a certificate is near its end.
+
+Each part has a session of its own, with that task's checks, lock and entries in the journal.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import AbstractContextManager, contextmanager
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from pathlib import Path
+
+from ...desired.inventory.model import ClusterSpec
+from ...engine.session import prometheus
+from ...engine.session.session import Session
+from ...errors import Locked, Problem, Refused
+from ...local.background import start_in_background
+from ...observed.certificates.report_model import CertReport
+from ...observed.diagnosis.finding import StatusFinding
+from ...plan.permit import dangers, stops
+from ...plan.step import Plan
+from ...values.codes import Coded
+from ..backups import list as backups
+from ..backups.list import Listings, StoreListing
+from ..backups.locations.open import Ask, open_backup_stores
+from ..certificates import metrics
+from ..certificates.list import certs
+from ..status.report import Status
+from ..status.status import status
+from . import due, findings
+
+
+@dataclass(frozen=True)
+class Procedures:
+    """The work of other tasks. The runner supplies it, because only the runner opens sessions."""
+
+    connect: Callable[[], AbstractContextManager[Session]]
+    """Opens a session that only reads."""
+    back_up: Callable[[], tuple[str, Iterable[Coded]]]
+    """Returns the name of the stored backup, or "", and what went wrong."""
+    prune: Callable[[], tuple[Iterable[str], Iterable[Problem]]]
+    """Returns the names of the deleted backups, and what went wrong."""
+    renew: Callable[[], Plan]
+    password: Ask | None = None
+
+
+@dataclass
+class Report:
+    """What one run did, or in a dry run would do, and what it found."""
+
+    cluster: str
+    dry_run: bool
+    backup_due: bool = False
+    backup: str = ""
+    deleted: list[str] = field(default_factory=list)
+    renewal: Plan | None = None
+    renewal_waits: bool = False
+    """Whether another run held the lock."""
+    findings: list[StatusFinding] = field(default_factory=list)
+
+    def add(self, advice: Iterable[Coded]) -> None:
+        self.findings += findings.as_findings(advice)
+
+    @contextmanager
+    def attempt(self, work: str) -> Iterator[None]:
+        """Turn a failure of this block into a finding."""
+        try:
+            yield
+        except Problem as problem:
+            self.add([findings.describe_failure(work, problem)])
+
+
+@dataclass
+class _Look:
+    """What the hosts showed; None for a part that failed."""
+
+    status: Status | None = None
+    certificates: CertReport | None = None
+    renewal_due: bool = False
+    failure: Problem | None = None
+
+    def findings(self) -> Iterator[StatusFinding]:
+        if self.failure:
+            yield from findings.as_findings([findings.describe_failure("the check", self.failure)])
+        if self.status:
+            yield from findings.about_health(self.status)
+        if self.status and self.certificates:  # without a status, no host has answered
+            yield from findings.as_findings(findings.about_certificates(self.certificates, self.status))
+
+
+def maintain(cluster: ClusterSpec, run: Procedures, metrics_file: Path | None, *, dry_run: bool) -> Report:
+    report = Report(cluster.name, dry_run)
+    listing = start_in_background(_list_backups, cluster, run)
+    look = _look(run)
+    listings = listing.result()
+
+    report.backup_due = due.is_backup_due(listings)
+    if report.backup_due and not dry_run:
+        _back_up(report, run)
+        listings = _list_backups(cluster, run)
+    if dry_run:
+        report.deleted = [backup.name for place in listings.places for backup in place.to_delete]
+    elif any(place.to_delete for place in listings.places):
+        _prune(report, run)
+        listings = _list_backups(cluster, run)
+    if look.renewal_due:
+        _renew(report, run)
+        look = look if dry_run or report.renewal_waits else _look(run)
+
+    report.findings[:0] = look.findings()
+    report.add(findings.about_backups(listings, backup_follows=dry_run and report.backup_due))
+    if metrics_file and not dry_run:
+        with report.attempt("writing the metrics"):
+            of_certificates = metrics.exposition(look.certificates) if look.certificates else ""
+            prometheus.write(metrics_file, of_certificates + backups.exposition(listings))
+    return report
+
+
+def refuse_harm(plan: Plan) -> None:
+    """Refuse a renewal that is no routine, such as the replacement of an expired CA."""
+    stopped = ", ".join(dict.fromkeys(step.host for step in plan.steps if stops(step)))
+    harm = (*dangers(plan), *([f"it would stop etcd on {stopped}"] if stopped else ()))
+    if harm:
+        raise Refused(
+            f"it needs a person: {'; '.join(harm)}", "run `rotate-certs`, which shows its plan and asks"
+        )
+
+
+def _look(run: Procedures) -> _Look:
+    look = _Look()
+    try:
+        with run.connect() as session:
+            look.certificates = certs(session)  # first, because its metrics also tell of unreachable hosts
+            look.renewal_due = bool(session.fleet.hosts) and due.is_renewal_due(session, look.certificates)
+            look.status = status(session)
+    except Problem as problem:
+        look.failure = problem
+    return look
+
+
+def _list_backups(cluster: ClusterSpec, run: Procedures) -> Listings:
+    now = datetime.now(UTC)
+    try:
+        return backups.read_listings(cluster, open_backup_stores(cluster, run.password), now)
+    except Problem as problem:  # such as missing credentials
+        places = tuple(StoreListing(url, problem=problem) for url in cluster.backup.to)
+        return Listings(cluster.name, now, cluster.backup.max_age, places)
+
+
+def _back_up(report: Report, run: Procedures) -> None:
+    with report.attempt("the backup"):
+        report.backup, problems = run.back_up()
+        report.add(problems)
+
+
+def _prune(report: Report, run: Procedures) -> None:
+    with report.attempt("pruning"):
+        deleted, problems = run.prune()
+        report.deleted += deleted
+        report.add(findings.describe_failure("pruning", problem) for problem in problems)
+
+
+def _renew(report: Report, run: Procedures) -> None:
+    with report.attempt("the renewal"):
+        try:
+            plan = run.renew()
+        except Locked:
+            report.renewal_waits = True
+            return
+        if report.dry_run:  # the real run refuses in place of its question
+            refuse_harm(plan)
+        report.renewal = plan
+        report.add(findings.about_renewal(plan))
