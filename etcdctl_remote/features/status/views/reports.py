@@ -60,13 +60,15 @@ def status_table(status: Status, *, terminal: bool = False, commands: Commands |
         HEADINGS,
         _without_unknown_columns([_status_row(status, row) for row in status.members]),
         before=(Cell(_state_line(status), STATE_COLOURS[status.state]), Cell(_headline(status), "bold")),
-        after=(*endpoints, *last_change, *_protection_lines(status.protection), _tolerance(status)),
+        after=(*endpoints, *last_change, *_protection_lines(status), _tolerance(status)),
         followed_by=_links_table(status, below) if status.links else below,
         optional=(">INDEX", ">TERM", "MEMBER ID", ">IN USE", ">CERT DAYS", ">LAG"),
     )
 
 
-def _protection_lines(protection: Protection | None) -> list[Cell]:
+def _protection_lines(status: Status) -> list[Cell]:
+    """Give the newest backup's age, and the warnings. Above a fault's repair, only lost keys are worth the room."""
+    protection = status.protection
     if protection is None:
         return []
     text = "none is known"
@@ -74,8 +76,10 @@ def _protection_lines(protection: Protection | None) -> list[Cell]:
         where = f", on {protection.newest.host}" if protection.newest.host else ""
         drill = "" if protection.newest.drilled else ", not drilled"
         text = f"{age(protection.backup_age)} old{where}{drill}"
-    warnings = (Cell(f"warning: {warning}", "yellow") for warning in protection.warnings)
-    return [Cell(f"newest backup: {text}"), *warnings]
+    is_late = any(warning.code == "backup-late" for warning in protection.warnings)
+    shown = (line for line in protection.warnings if status.state == "healthy" or line.code == "fewer-keys")
+    warnings = (Cell(f"warning: {warning}", "yellow") for warning in shown)
+    return [Cell(f"newest backup: {text}", "yellow" if is_late else ""), *warnings]
 
 
 def _protection_fields(protection: Protection | None) -> dict[str, object]:

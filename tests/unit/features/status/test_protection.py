@@ -47,6 +47,15 @@ def test_status_follows_the_backups_and_the_copies_of_the_ca_keys(tmp_path, monk
     assert "backup-late" not in warnings(site)
 
 
+def test_no_warning_stands_between_a_fault_and_its_repair(tmp_path, monkeypatch):
+    terminal = deployed_calendar(tmp_path, monkeypatch).terminal
+    assert "warning: no backup of the last" in terminal.must("status").out
+    terminal.world.stop("n3")
+    text = terminal.must("status").out
+    assert "newest backup: none is known" in text
+    assert "warning:" not in text
+
+
 @pytest.mark.parametrize(("location", "expected"), [("backups", ["ca-keys-not-copied"]), ("../nas", [])])
 def test_a_backup_copies_the_ca_keys_only_outside_the_folder(tmp_path, monkeypatch, location, expected):
     section = f"backup: {{to: [{location}], encrypt: [{RECIPIENT}], with_pki: true}}\n"
