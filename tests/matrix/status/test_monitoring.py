@@ -120,7 +120,7 @@ def test_alerts_fire_while_the_file_of_metrics_is_absent_or_stale_and_else_every
     lab3, tmp_path
 ):
     saved_cluster.restore(lab3)
-    drive.must(lab3, "monitoring", "--out", str(tmp_path))
+    assert "--metrics FILE" in drive.must(lab3, "monitoring", "--out", str(tmp_path)).out
     drive.must(lab3, "certs.issue", "--kind", "prometheus", "--out", str(tmp_path))
     expressions = fire_at_once(tmp_path / "alerts.yml", ABSENT | UNCHECKED)
     file = tmp_path / "etcd.prom"
@@ -135,9 +135,7 @@ def test_alerts_fire_while_the_file_of_metrics_is_absent_or_stale_and_else_every
         await_only(ABSENT)
         assert tiles()[3:] == ["NaN", "NaN"]
 
-        drive.must(lab3, "backup")
-        drive.must(lab3, "certs", "--metrics", str(tmp_path / "certs.prom"))
-        drive.must(lab3, "backup.list", "--metrics", str(file))
+        drive.must(lab3, "maintain", "-y", "--metrics", str(file))
         await_only(set())
         # etcd has a series for an alarm only once it was raised.
         selectors = set(re.findall(r"\w+\{.*?\}", " ".join(expressions)))
@@ -151,9 +149,6 @@ def test_alerts_fire_while_the_file_of_metrics_is_absent_or_stale_and_else_every
 
         # The file as it is three hours after cron's last run.
         last_run = re.compile(r"^(\w+_last_(?:run|look)_\S+) (\d+)$", re.M)
-        for each in tmp_path.glob("*.prom"):
-            each.write_text(
-                last_run.sub(lambda line: f"{line[1]} {int(line[2]) - 3 * 3600}", each.read_text())
-            )
+        file.write_text(last_run.sub(lambda line: f"{line[1]} {int(line[2]) - 3 * 3600}", file.read_text()))
         await_only(UNCHECKED)
         assert tiles()[3:] == ["NaN", "NaN"]
