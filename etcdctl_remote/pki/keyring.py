@@ -100,6 +100,18 @@ class Passphrase:
             )
         return self.known
 
+    @property
+    def obstacle(self) -> str:
+        """Why it could not be read now; empty if it could."""
+        kind, _, argument = self.source.partition(":")
+        if self.known is not None:
+            return ""
+        if kind == "env":
+            return "" if os.environ.get(argument) else f"${argument} is not set"
+        if kind == "fd":
+            return self.descriptor_problem and f"file descriptor {argument} cannot be read"
+        return "" if self.ask else "there is no terminal to ask for it"
+
     def of_each(self, purpose: str) -> Secret:
         """Prompt for each file, as each may have its own passphrase. Other sources give one for all."""
         return replace(self, known=None).get(purpose) if self.source == "ask" else self.get(purpose)
@@ -170,6 +182,18 @@ class Keyring:
         if content not in self.opened:
             self.opened[content] = self._open(content, place)
         return self.opened[content]
+
+    def why_cannot_open(self, content: bytes) -> str:
+        """Say what is missing to decrypt a key file, without trying; empty if nothing is."""
+        if by_passphrase(content):
+            return (
+                self.passphrase.obstacle
+                and f"the CA's key needs a passphrase, and {self.passphrase.obstacle}"
+            )
+        has_identity = self.spec.identity and os.access(self.spec.identity, os.R_OK)
+        return (
+            "" if has_identity else "the CA's key is encrypted, and `pki.ca_key.identity` cannot be read here"
+        )
 
     def seal(self, key: Secret, purpose: str) -> bytes:
         """Encrypt a key as the inventory says. Encryption for recipients is tested by decrypting, which is cheap there."""

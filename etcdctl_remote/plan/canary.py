@@ -36,6 +36,23 @@ class CanaryReport:
         """Whether an acknowledged write was missing, permanently or for a moment."""
         return bool(self.lost or self.stale)
 
+    def then(self, later: CanaryReport) -> CanaryReport:
+        """Sum up the canaries of two plans in one run. A loss counts even if the other plan's writes were not checked."""
+        lost = (self.lost or 0) + (later.lost or 0)
+        stops = dict(self.stops)
+        for node, seconds in later.stops.items():
+            stops[node] = None if seconds is None else max(seconds, stops.get(node) or 0)
+        return CanaryReport(
+            acknowledged=self.acknowledged + later.acknowledged,
+            lost=lost if lost or None not in (self.lost, later.lost) else None,
+            stale=self.stale + later.stale,
+            longest_gap=max(self.longest_gap, later.longest_gap),
+            election_timeout=later.election_timeout,
+            leader_changes=self.leader_changes + later.leader_changes,
+            stops=stops,
+            why=self.why or later.why,
+        )
+
     @property
     def timeouts(self) -> int:
         """The longest gap in election timeouts, rounded up."""

@@ -79,6 +79,17 @@ class ConfirmedPlan:
         return isinstance(step, MoveLeader) and any(intent.target == step.host for intent in disturbed)
 
 
+def is_within(part: Plan, whole: Plan) -> bool:
+    """Whether a part that was planned later has no danger, severe risk or disturbance of a member that the whole lacks."""
+    has_known_dangers = {danger.code for danger in part.dangers} <= {danger.code for danger in whole.dangers}
+    has_known_risks = set(risks(part)) <= {*risks(whole), *ROUTINE}
+    return has_known_dangers and has_known_risks and _disturbances(part) <= _disturbances(whole)
+
+
+def _disturbances(plan: Plan) -> Counter[Action]:
+    return Counter(_action(step) for step in plan.steps if step.disturbs and not isinstance(step, MoveLeader))
+
+
 def _action(step: Step) -> Action:
     if intent := step.disturbs:
         return type(step), intent.target

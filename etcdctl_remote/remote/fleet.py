@@ -15,7 +15,7 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TypeVar
 
@@ -193,6 +193,15 @@ class Fleet:
             if isinstance(error, RuntimeError) and isinstance(error.__context__, KeyboardInterrupt):
                 raise error.__context__ from None  # Ctrl-C inside `threading` can surface as a RuntimeError
             raise
+
+    def joined_with(self, other: Fleet) -> Fleet:
+        """Return one fleet with the hosts of both."""
+
+        def reconnect(name: str) -> None:
+            (other if name in other.hosts else self).reconnect(name)
+
+        hosts = {**self.hosts, **other.hosts}
+        return replace(self, hosts=hosts, closers=[*self.closers, other.close], reconnect=reconnect)
 
     def close(self) -> None:
         """Close all connections; safe to call twice."""

@@ -96,7 +96,7 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
 
     Example: `etcdctl-remote plan`
     """
-    from ..features.deploy.deploy import deploy as operation
+    from ..features.converge.converge import converge as operation
     from .runner.open_session import open_session
     from .runner.parts import run_with_parts
 
@@ -115,9 +115,10 @@ def deploy(context: Context, flags: ChangeFlags, unshared: bool = False, replace
     """Install the cluster, or apply inventory changes.
 
     Shows the plan and asks once. The first deploy starts all members together.
-    Later deploys restart members one at a time, and only if needed. With one
-    or two members a restart makes the cluster unavailable, so you must type
-    the cluster's name.
+    Later deploys add new nodes, remove those with `remove: true`, renew
+    certificates that are due, and upgrade to a newer `version`. They restart
+    members one at a time, and only if needed. With one or two members a
+    restart makes the cluster unavailable, so you must type the cluster's name.
 
     Example: `etcdctl-remote deploy`
     """
@@ -128,9 +129,9 @@ def deploy(context: Context, flags: ChangeFlags, unshared: bool = False, replace
             from ..features.reinstall.reinstall import reinstall
 
             return reinstall
-        from ..features.deploy.deploy import deploy
+        from ..features.converge.converge import converge
 
-        return deploy
+        return converge
 
     on_success = (
         "every member is healthy. Next: `health`, `status`; `certs.backup` saves a copy of the certs folder"

@@ -16,7 +16,7 @@ from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.features.auth.steps import ChangeAuth
 from etcdctl_remote.features.backups.steps.schedule import TakeBackup
-from etcdctl_remote.features.clients.steps import Reload, WriteClientFiles
+from etcdctl_remote.features.clients.steps import Reload, RemoveClientFiles, WriteClientFiles
 from etcdctl_remote.features.team.steps import ShareStore
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.remote.host import Command
@@ -92,6 +92,8 @@ class SiteWorld(ClusterWorld):
         match step:
             case WriteClientFiles():
                 self.clients[step.host].write(step)
+            case RemoveClientFiles():
+                self.clients[step.host] = ClientHost()
             case Reload():
                 self.clients[step.host].links["loaded"] = step.files
             case ChangeAuth():

@@ -295,6 +295,11 @@ def _connect_etcd(terminal: Terminal, patch) -> None:
 
     patch(admin, "connect", connect)
     patch(MemberConnections, "connect", connect_as_host)
+    patch(
+        MemberConnections,
+        "ids_in_raft",
+        lambda *_: {member.id for member in terminal.world.observe().members},
+    )
     patch(MemberConnections, "auth_seen", property(auth_seen))
     patch(new_certificates, "request_port", handshake)
 

@@ -42,6 +42,6 @@ def _hints(session: Session, state: ClusterState, silent: list[str]) -> Iterator
             yield f"if {name} is lost permanently, run {replacements[name]}"
         elif state.has_quorum and member_of(cluster, state, cluster.node(name)):
             yield (
-                f"if {name} is lost permanently, run `remove-node --name {name}`, or add a new node to the inventory "
-                f"and run `replace-node --name {name} --with NEW`"
+                f"if {name} is lost permanently, run `remove-node --name {name}`, or give it `remove: true` in the "
+                f"inventory. To replace it, add a new node there and run `replace-node --name {name} --with NEW`"
             )

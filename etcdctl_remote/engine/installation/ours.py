@@ -118,7 +118,9 @@ class OurInstallation(Installation):
         return [step for step in steps if not isinstance(step, _HARMLESS_STEPS)]
 
     def with_certificates(self) -> Self:
-        generation = self.session.certs.issue(self.desired.generation)
+        certs = self.session.certs
+        left_out = {node.name for node in self.cluster.retired_nodes} - set(self.cluster.leaving)
+        generation = certs.issue(certs.without_nodes(self.desired.generation, left_out, is_cleaned=False))
         return replace(self, prepared=replace(self.desired, generation=generation))
 
     @property

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 
 from ...desired.inventory.model import Version
@@ -28,12 +28,12 @@ def observe(
     before: DesiredState | None = None,
     *,
     links: bool = False,
-    leaving: str = "",
+    leaving: Collection[str] = (),
 ) -> ClusterState:
     """Observe the hosts and all paths that matter to a plan, once their state is stable.
 
     Pass `before` to also observe the paths of an earlier desired state. With `links` the members' links are
-    observed too, so that the plan can show the risks that a gate would find in them. On the node that is `leaving`,
+    observed too, so that the plan can show the risks that a gate would find in them. On the nodes that are `leaving`,
     the paths that must be uninstalled are observed too.
     """
     paths = paths_to_observe(desired)
@@ -42,10 +42,10 @@ def observe(
             name: tuple(dict.fromkeys((*paths[name], *earlier_paths)))
             for name, earlier_paths in paths_to_observe(before).items()
         }
-    if leaving in paths:
+    for name in paths.keys() & leaving:
         from .uninstall import installed_paths  # noqa: PLC0415 (only for a removal)
 
-        paths[leaving] = tuple(dict.fromkeys((*paths[leaving], *installed_paths(desired.cluster)[leaving])))
+        paths[name] = tuple(dict.fromkeys((*paths[name], *installed_paths(desired.cluster)[name])))
     dials = AllLinks(session.fleet.hosts) if links else ()  # the nodes whose peer links are tested
     return session.observer.examine(observe_stable(session, paths, dials))
 

@@ -9,7 +9,7 @@ from typing import Literal
 from ...desired.host.build_host_spec import BOOTSTRAP_ONLY, Membership, host_spec
 from ...desired.host.identity import Identity, cluster_id, member_id
 from ...desired.host.render import FOUNDING_ARGUMENTS
-from ...desired.host.spec import HostSpec, Platform
+from ...desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec, Platform
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...desired.layout import Layout
 from ...observed.host.file_state import PathState
@@ -108,12 +108,16 @@ def without_bootstrap_flags(flags: Iterable[str]) -> set[str]:
 
 def as_paths(spec: HostSpec) -> dict[str, PathState]:
     """Return the paths as they would be observed on a host in the desired state."""
-    paths = {
-        folder.path: PathState("directory", folder.mode, folder.owner, folder.group) for folder in spec.dirs
-    }
-    for link in spec.links:
+    return paths_of(spec.dirs, spec.files, spec.links)
+
+
+def paths_of(
+    dirs: Iterable[DirSpec], files: Iterable[FileSpec], links: Iterable[LinkSpec]
+) -> dict[str, PathState]:
+    paths = {folder.path: PathState("directory", folder.mode, folder.owner, folder.group) for folder in dirs}
+    for link in links:
         paths[link.path] = PathState("link", 0o777, "root", "root", target=link.target)
-    for file in spec.files:
+    for file in files:
         text = None if file.secret else file.data.decode("utf-8", "replace")
         paths[file.path] = PathState("file", file.mode, file.owner, file.group, sha256=file.sha256, text=text)
     return paths

@@ -10,12 +10,13 @@ author could know: see `values/dangers.py`.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Protocol
 
 from ...errors import NoTerminal, Refused, UsageError
 from ...observed.state import clock
+from ...plan.confirmed import is_within
 from ...plan.permit import dangers
 from ...plan.step import Plan
 from ...values.codes import Coded
@@ -60,6 +61,12 @@ class Consent:
     """Also counts the time that the laptop sleeps."""
     extend: Callable[[Plan], Plan] = lambda plan: plan
     """Adds what will follow the plan in the same run, so that one question covers both."""
+    given: Plan | None = None
+    """A plan that the operator has confirmed in this run. Its parts need no second question."""
+
+    def given_for(self, plan: Plan) -> Consent:
+        """Return the consent for the parts of a confirmed plan. It asks again only if one of them would do more."""
+        return replace(self, given=plan, extend=lambda part: part)
 
     def obtain(self, plan: Plan) -> bool:
         """Show the plan and ask. Return True after a yes, and False in a dry run. Raise Declined after a no.
@@ -69,6 +76,8 @@ class Consent:
         """
         if self.dry_run:
             return False
+        if self.given is not None and is_within(plan, self.given):
+            return True
         plan = self.extend(plan)
         self.show(plan)
         self.refuse_other_name()

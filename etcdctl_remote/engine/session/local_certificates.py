@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from ssl import SSLContext
 from typing import TYPE_CHECKING
@@ -112,6 +112,31 @@ class LocalCertificates:
         store = self.store()
         store.save(generation)
         store.tidy(self.cluster, tuple(generation.credentials.values()))
+
+    def without_nodes(
+        self, generation: Generation, names: Collection[str], *, is_cleaned: bool
+    ) -> Generation:
+        """Drop the certificates of former nodes, to be saved. Those that stay on a host are recorded, for `status`."""
+        from ...pki import left_behind  # noqa: PLC0415 (as in `store`)
+
+        stored = self.load()
+        former = sorted({node for node, _ in stored.credentials if node in names}) if stored else []
+        if not (stored and former):
+            return generation
+        for name in () if is_cleaned else former:
+            self.store().append(left_behind.record_files(stored, name), left_behind.FOLDER)
+        kept = {
+            (node, kind): pair for (node, kind), pair in generation.credentials.items() if node not in names
+        }
+        return replace(
+            generation,
+            credentials=kept,
+            leaves={slot: generation.leaves[slot] for slot in kept},
+            unsaved_changes=(
+                *generation.unsaved_changes,
+                *(f"{name} is no longer a node" for name in former),
+            ),
+        )
 
     def _refuse_undated(self, generation: Generation) -> None:
         from .laptop_clock import refuse_undated  # noqa: PLC0415 (reading needs no clock)

@@ -168,6 +168,13 @@ class Session:
         hosts = {name: host for name, host in self.fleet.hosts.items() if name in names}
         return replace(self, cluster=cluster, fleet=replace(self.fleet, hosts=hosts))
 
+    def apart_from(self, names: Collection[str]) -> Self:
+        """Return the session as if the inventory had never had these nodes, reachable or not."""
+        others = self.among([node.name for node in self.cluster.without(names).nodes])
+        return replace(
+            others, unreachable={name: why for name, why in self.unreachable.items() if name not in names}
+        )
+
 
 @dataclass(frozen=True, kw_only=True)
 class ConfirmedSession(Session):

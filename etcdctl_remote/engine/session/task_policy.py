@@ -95,6 +95,8 @@ class TaskPolicy:
     """Whether the task applies the inventory's `backup.schedule`."""
     changes_members: bool = False
     """Whether the task brings the units' member lists up to date too, so that it can end any member change."""
+    converges: bool = False
+    """Whether the task also removes, joins, upgrades and renews. It does not need the hosts of nodes that it removes."""
     repairs_data: bool = False
     """Whether the task repairs one of several members with different data, so that the others may still differ after it."""
     sets_recipients: bool = False
@@ -136,6 +138,11 @@ class TaskPolicy:
         return self.clients is not None and self.clients.rebuilds
 
     @property
+    def leaves_out_retired(self) -> bool:
+        """Whether the task builds a new cluster, without the nodes that have `remove: true`."""
+        return self.rebuilds and not self.undoes
+
+    @property
     def sets_auth(self) -> bool:
         return self.clients is not None and self.clients.sets_auth
 
@@ -144,6 +151,7 @@ DEPLOY = TaskPolicy(
     "deploy",
     clients=ClientUpdate(sets_auth=True, admits=True),
     sets_schedule=True,
+    converges=True,
     sets_recipients=True,
     ends_rebuild=True,
     ending=Ending("deploy"),

@@ -58,7 +58,8 @@ def survey(
     if own_login := session.certs.login():
         logins.append(own_login)
     observed = state.observe(session, logins)
-    nodes = [node for node in cluster.nodes if node.name != update.leaving]
+    leaving = cluster.leaving if update.admits else (update.leaving,)
+    nodes = cluster.without(leaving).nodes
     inventory_urls = {node.name: cluster.client_url(node) for node in nodes if node.address or node.advertise}
     member_urls = _voter_urls(observed.cluster_state, inventory_urls)
     urls = inventory_urls if ahead or not member_urls else member_urls
@@ -68,7 +69,7 @@ def survey(
     if not any(spec.tls.plain_clients for spec in specs):
         urls = {name: url.replace("http://", "https://", 1) for name, url in urls.items()}
     staying = [node.name for node in nodes]
-    staying += [name for name in member_urls if name != update.leaving]
+    staying += [name for name in member_urls if name not in leaving]
     desired = replace(
         desired,
         nodes=tuple(dict.fromkeys(staying)),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
+from ...desired.inventory.model import ClientSpec
 from ...engine.session.session import Session
 from ...errors import UsageError
 from ...pki import reading
@@ -21,6 +22,12 @@ def departed_certificates(session: Session) -> list[Issued]:
     if generation is None:
         return []
     return client_certificates.departed(session.cluster, generation, register, datetime.now(UTC))
+
+
+def leaving_clients(session: Session) -> tuple[ClientSpec, ...]:
+    """Return the clients with `remove: true` whose certificates still work. The others are ignored."""
+    names = {entry.name for entry in departed_certificates(session)}
+    return tuple(client for client in session.cluster.retired_clients if client.name in names)
 
 
 def departed_notes(session: Session) -> tuple[str, ...]:

@@ -30,7 +30,7 @@ from ...observed.state import ClusterState, Data
 from ...plan.events import Waiting
 from ...plan.permit import intents_of
 from ...plan.step import Fact, LossNote, Plan, Stage
-from ...plan.steps.membership import MoveMember, RemoveMember
+from ...plan.steps.membership import MoveMember, PromoteMember, RemoveMember
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
 from ...plan.steps.restore import SwapData
 from ...values.dangers import Circumstance, Danger
@@ -61,6 +61,8 @@ class EndpointChange(Part):
     session: Session
     losing_endpoint: set[str] = field(default_factory=set)
     """The members whose endpoint will go away, and whose clients have not been prepared for that yet."""
+    removed: set[str] = field(default_factory=set)
+    """Those of them that leave the cluster. A new unit, as with another member list, does not move their endpoint."""
 
     def forecast(self, plan: Plan) -> Plan:
         """Find the members whose endpoints the plan takes away, and say what that means for the clients."""
@@ -72,7 +74,11 @@ class EndpointChange(Part):
         changed = {name for name in before.keys() & after.keys() if before[name] != after[name]}
         if not changed:
             return Plan("")
-        if len(patroni.serving_members(session)) > 1:  # only then can the endpoints go one at a time
+        self.removed = {name for name in changed if not after[name]}
+        has_new_voter = any(isinstance(step, PromoteMember) for step in plan.steps)
+        if (
+            len(patroni.serving_members(session)) > 1 or has_new_voter
+        ):  # only then can the endpoints go one at a time
             self.losing_endpoint = {
                 name for name in changed if _host_ports([before[name]]) != _host_ports([after[name]])
             }
@@ -108,7 +114,7 @@ class EndpointChange(Part):
 
     def before_stage(self, session: ConfirmedSession, stage: Stage) -> None:
         """Prepare the clients for the loss of a member's endpoint, if this stage is the first that touches the member."""
-        touched = {step.host for step in stage.steps if isinstance(step, InstallUnit)}
+        touched = {step.host for step in stage.steps if isinstance(step, InstallUnit)} - self.removed
         touched |= {intent.target for intent in intents_of(stage.steps)}
         for name in sorted(self.losing_endpoint & touched):
             self.losing_endpoint.remove(name)

@@ -85,7 +85,8 @@ def access_dangers(desired: DesiredClients, accounts: Accounts) -> Iterator[Dang
     if not desired.auth:
         yield AUTH_ENDS
         return
-    for name in sorted({*map(client_of, accounts.our_users)} & _known_clients(desired)):
+    retired = {client.name for client in desired.cluster.retired_clients}  # to lose it is what was asked for
+    for name in sorted({*map(client_of, accounts.our_users)} & (_known_clients(desired) - retired)):
         if lost := _lost_access(desired, accounts, name):
             yield Danger(Circumstance.LOCKS_OUT, untrusted.line(f"the client {name} loses {lost}"))
 
@@ -108,7 +109,8 @@ def _lost_access(desired: DesiredClients, accounts: Accounts, name: str) -> str:
 
 def _known_clients(desired: DesiredClients) -> set[str]:
     """Name the clients that the inventory or the certificate store knows."""
-    return {*desired.certificates, *(client.name for client in desired.cluster.clients)}
+    clients = (*desired.cluster.clients, *desired.cluster.retired_clients)
+    return {*desired.certificates, *(client.name for client in clients)}
 
 
 def dangers(desired: DesiredClients, observed: ClientState) -> Iterator[Danger]:

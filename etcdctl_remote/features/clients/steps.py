@@ -15,7 +15,7 @@ from ...desired.inventory.model import ClientSpec
 from ...errors import CommandFailed
 from ...local import disk, gitignore
 from ...plan.step import Progress
-from ...plan.steps.node import WriteFiles
+from ...plan.steps.node import Remove, WriteFiles
 from ...remote.files import write
 from ...remote.host import Command, Host
 from .files import CURRENT, LOADED, ClientFiles
@@ -69,10 +69,42 @@ class WriteFolder:
             sets_to_keep = {previous_set, new_set.resolve()}
             for link in links:
                 disk.link(link, self.files.name)
-            for old in self.folder.iterdir():
-                is_file_set = re.fullmatch("[0-9a-f]{16}", old.name) and old.is_dir()
-                if is_file_set and old.resolve() not in sets_to_keep:
+            for old in _sets_in(self.folder):
+                if old.resolve() not in sets_to_keep:
                     disk.remove(old)
+
+
+def _sets_in(folder: Path) -> list[Path]:
+    return [path for path in folder.iterdir() if re.fullmatch("[0-9a-f]{16}", path.name) and path.is_dir()]
+
+
+@dataclass(frozen=True)
+class RemoveClientFiles(Remove):
+    """Remove a client's sets and links from a host. They are laid out like a node's certificates."""
+
+    disturbs = None  # is about a client
+
+
+@dataclass(frozen=True)
+class RemoveFolder:
+    """Remove a client's sets and links from this computer. Other files in its folder stay."""
+
+    host: str
+    title: str
+    folder: Path
+    diff: str = ""
+
+    disturbs = None  # is about a client
+
+    def __str__(self) -> str:
+        return self.title
+
+    def run(self, host: Host, progress: Progress) -> None:
+        with disk.explain_write_errors("the client's folder", self.folder, "make yourself its owner"):
+            for files in _sets_in(self.folder):
+                disk.remove(files)
+            for link in (LOADED, CURRENT):
+                (self.folder / link).unlink(missing_ok=True)
 
 
 @dataclass(frozen=True)

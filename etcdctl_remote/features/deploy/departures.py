@@ -1,7 +1,11 @@
-"""Revoke the certificates of clients that left the inventory. With `auth: true` they lose their users instead."""
+"""Revoke the certificates of clients that left the inventory. With `auth: true` they lose their users instead.
+
+A client with `remove: true` is revoked in any case. That is what was asked for, so it is no danger.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
@@ -13,7 +17,7 @@ from ...pki.clients.client_certificates import departure_notes
 from ...pki.crl import Revocations, ToRevoke
 from ...pki.generation import Generation
 from ...pki.revoking import signed_lists, target_of, with_revocations
-from ...plan.step import Plan
+from ...plan.step import LossNote, Plan
 from ...values.dangers import Circumstance, Danger
 from ..clients.departed import departed_certificates
 from . import enable_tls
@@ -26,6 +30,11 @@ class Departures:
     before: Generation
     targets: tuple[ToRevoke, ...] = ()
     notes: tuple[str, ...] = ()
+    retired: Collection[str] = ()
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        return tuple(dict.fromkeys(target.revoked.name for target in self.targets))
 
     @property
     def signs_after_consent(self) -> bool:
@@ -47,10 +56,13 @@ class Departures:
         text = (
             "is no longer in the inventory, so its certificate is revoked for good; to keep it, put it back"
         )
-        names = dict.fromkeys(target.revoked.name for target in self.targets)
-        plan = plan.with_dangers(
-            Danger(Circumstance.LOCKS_OUT, f"the client {name} {text}") for name in names
-        )
+        for name in self.names:
+            if name in self.retired:
+                plan = plan.with_notes(
+                    [LossNote(f"the client {name} is revoked for good, and loses all its access")]
+                )
+            else:
+                plan = plan.with_dangers([Danger(Circumstance.LOCKS_OUT, f"the client {name} {text}")])
         if self.signs_after_consent:
             plan = replace(plan, notes=tuple(dict.fromkeys((*plan.notes, ENCRYPTED_KEY_NOTE))))
         return plan.with_notes(self.notes)
@@ -63,13 +75,14 @@ class Departures:
 def find_departures(session: Session, desired: DesiredState, state: ClusterState) -> Departures:
     before = desired.generation
     entries = departed_certificates(session)
-    if not entries or desired.cluster.auth:
-        return Departures(before, notes=tuple(departure_notes(entries)))
-    if why := _why_not_revocable(desired, state):
+    retired = {client.name for client in desired.cluster.retired_clients}
+    to_revoke = [entry for entry in entries if entry.name in retired or not desired.cluster.auth]
+    if to_revoke and (why := _why_not_revocable(desired, state)):
         notes = (*departure_notes(entries), f"this deploy cannot shut out a deleted client, because {why}")
         return Departures(before, notes=notes)
-    now = datetime.now(UTC)
-    return Departures(before, tuple(target_of(entry, before, now) for entry in entries))
+    targets = tuple(target_of(entry, before, datetime.now(UTC)) for entry in to_revoke)
+    staying_valid = (entry for entry in entries if entry not in to_revoke)
+    return Departures(before, targets, tuple(departure_notes(staying_valid)), retired)
 
 
 def _why_not_revocable(desired: DesiredState, state: ClusterState) -> str:

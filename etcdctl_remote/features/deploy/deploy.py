@@ -13,17 +13,19 @@ Dangers, and what is done about them:
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from ...engine.confirmation import check_reconnection, confirm_and_execute
 from ...engine.preflight.packages import package_warnings
 from ...engine.rollout import apply, planner
 from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.plan_notes import open_metrics, with_signing_notes
+from ...engine.rollout.rolling import plan_rolling
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...local.background import start_in_background
 from ...observed.state import ClusterState
+from ...pki.generation import EXPIRED, Due
 from ...plan.step import Plan
 from ...plan.unsafe_starts import hosts_to_start
 from ...values.dangers import Circumstance
@@ -32,23 +34,45 @@ from .departures import Departures, find_departures
 from .other_units import naming_other_units
 
 
+@dataclass(frozen=True)
+class Survey:
+    """What a deploy plans from."""
+
+    desired: DesiredState
+    state: ClusterState
+    package_notes: Callable[[], Iterable[str]]
+    title: str = ""
+    """Replaces the planner's title, which names the version and the number of nodes."""
+
+
 def deploy(session: Session, consent: Consent, *, revokes: bool = True) -> Plan:
     """Make the CA and the signing requests, ship binaries, certificates and units, start all members, check their health.
 
     Returns the plan that ran, or would in a dry run. It also `revokes` the clients that have left the inventory.
     """
-    desired = make_ca_and_requests(session)
+    return carry_out(session, consent, look(session), revokes=revokes)
+
+
+def look(session: Session, due: Due = EXPIRED) -> Survey:
+    """Prepare the certificates, with new ones for those that are `due`, and observe the hosts."""
+    desired = make_ca_and_requests(session, due)
     package_check = start_in_background(package_warnings, desired.cluster, session.fleet)
-    state = apply.observe(session, desired)
+    return Survey(desired, apply.observe(session, desired), package_check.result)
+
+
+def carry_out(session: Session, consent: Consent, survey: Survey, *, revokes: bool = True) -> Plan:
+    """Plan, check, ask and execute."""
+    desired = survey.desired
+    state = survey.state
     if enable_tls.moves_peers(desired, state):
-        return _deploy_with_move_to_tls(session, consent, desired, state, package_check.result())
+        return _deploy_with_move_to_tls(session, consent, desired, state, survey.package_notes())
     departures = find_departures(session, desired, state) if revokes else Departures(desired.generation)
     if departures.targets:
         desired = departures.as_planned(desired)
         state = apply.observe(session, desired)  # new lists have new paths
     desired = _fetch_binaries(session, consent, desired, state)
-    plan = with_notes(planner.plan(desired, state), session, desired, state, package_check.result())
-    plan = departures.shown_in(plan)
+    plan = with_notes(planner.plan(desired, state), session, desired, state, survey.package_notes())
+    plan = replace(departures.shown_in(plan), title=survey.title or plan.title)
 
     def procedure(confirmed: ConfirmedSession) -> None:
         signed = departures.as_signed(desired)
@@ -56,6 +80,15 @@ def deploy(session: Session, consent: Consent, *, revokes: bool = True) -> Plan:
         ship_start_and_check_health(confirmed, signed, state, signed_plan)
 
     return _check_and_confirm(session, consent, desired, state, plan, procedure)
+
+
+def forecast(session: Session, consent: Consent, desired: DesiredState, expected: ClusterState) -> Plan:
+    """Plan a deploy to a cluster with a quorum, as other changes will leave it. Only to show it."""
+    departures = find_departures(session, desired, expected)
+    if departures.targets:
+        desired = departures.as_planned(desired)
+    desired = apply.with_archives(session, desired, expected, dry_run=consent.dry_run)
+    return departures.shown_in(plan_rolling(desired, expected).with_notes(open_metrics(desired, expected)))
 
 
 def ship_start_and_check_health(
@@ -70,10 +103,10 @@ def ship_start_and_check_health(
     apply.verify(session, signed)
 
 
-def make_ca_and_requests(session: Session) -> DesiredState:
+def make_ca_and_requests(session: Session, due: Due = EXPIRED) -> DesiredState:
     """Return the inventory's cluster with its certificates. Missing CAs, keys and requests are made in memory."""
     cluster = require_addresses(session.cluster)
-    return DesiredState(cluster, session.certs.prepare(), defer_replacements=True, enables_tls=True)
+    return DesiredState(cluster, session.certs.prepare(due), defer_replacements=True, enables_tls=True)
 
 
 def _fetch_binaries(

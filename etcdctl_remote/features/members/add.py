@@ -17,17 +17,17 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
-from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...desired.inventory.model import ClusterSpec
 from ...engine.confirmation import confirm_and_execute
 from ...engine.preflight.packages import with_package_warnings
 from ...engine.rollout import apply, membership, pending_change
-from ...engine.rollout.checks.member_list import refuse_misplaced
+from ...engine.rollout.checks.member_list import missing_nodes, refuse_misplaced
 from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.pending_change import PendingChange, Task
 from ...engine.rollout.plan_notes import with_signing_notes
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
-from ...errors import Refused
+from ...errors import Refused, mark_unchanged
 from ...observed.diagnosis.vacancies import vacancies
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState, HostState
@@ -43,17 +43,7 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     new_hosts.refuse_unreachable(session, named)
     desired, state = new_hosts.observe_for_join(session, named)
     names = named or missing_nodes(desired, state)
-
-    membership.refuse_unchangeable_list(desired.cluster, state)
-    refuse_misplaced(desired.cluster, state)
-    _refuse_while_voter_lost(desired, state, names)
-    new_hosts.refuse_unfit_nodes(desired, state, names)
-
-    desired = apply.with_archives(
-        session, desired, new_hosts.with_only_hosts(state, names), dry_run=consent.dry_run
-    )
-    task_plan = with_signing_notes(_plan_with_join_notes(desired, state, names), desired)
-    task_plan = with_package_warnings(task_plan, desired.cluster, session.fleet, names)
+    desired, task_plan = _refuse_or_plan(session, consent, desired, state, names)
     if not named:
         task_plan = with_unreachable(task_plan, session.cluster, state)
     if task_plan:
@@ -64,13 +54,44 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
             _cancel_leaving(session, state, names)
         return task_plan
 
-    new_hosts.run_preflight(session, desired, state, task_plan, new_hosts.Turnover(names))
+    new_hosts.run_preflight(
+        session, desired, state, task_plan, new_hosts.Turnover(names, desired.cluster.leaving)
+    )
     procedure = partial(_sign_and_join, desired=desired, state=state, names=names)
     if executed := confirm_and_execute(session, consent, task_plan, state, procedure):
         state = apply.observe(session, executed.result)
         membership.verify_done(plan(executed.result, state, names), "not every node has become a member")
         _cancel_leaving(session, state, names)
     return task_plan
+
+
+def forecast(
+    session: Session, consent: Consent, desired: DesiredState, expected: ClusterState, names: Sequence[str]
+) -> Plan:
+    """Check the hosts, and plan the joins in the cluster as other changes will leave it. Only to show it."""
+    desired, task_plan = _refuse_or_plan(session, consent, desired, expected, names)
+    if reason := why_not_addable(desired.cluster, desired.cluster.node(names[0]), expected):
+        hint = "start the members that are down with `start`, or give a lost one `remove: true`"
+        raise mark_unchanged(Refused(f"{names[0]} cannot be added: {reason}", hint))
+    if not consent.only_differences:
+        new_hosts.run_preflight(
+            session, desired, expected, task_plan, new_hosts.Turnover(names, desired.cluster.leaving)
+        )
+    return task_plan
+
+
+def _refuse_or_plan(
+    session: Session, consent: Consent, desired: DesiredState, state: ClusterState, names: Sequence[str]
+) -> tuple[DesiredState, Plan]:
+    """Return the plan, and the desired state with the archives that it needs."""
+    membership.refuse_unchangeable_list(desired.cluster, state)
+    refuse_misplaced(desired.cluster, state)
+    _refuse_while_voter_lost(desired, state, names)
+    new_hosts.refuse_unfit_nodes(desired, state, names)
+    new_ones = new_hosts.with_only_hosts(state, names)
+    desired = apply.with_archives(session, desired, new_ones, dry_run=consent.dry_run)
+    task_plan = with_signing_notes(_plan_with_join_notes(desired, state, names), desired)
+    return desired, with_package_warnings(task_plan, desired.cluster, session.fleet, names)
 
 
 def _sign_and_join(
@@ -98,23 +119,6 @@ def _cancel_leaving(session: Session, state: ClusterState, names: Sequence[str])
     pending_change.delete(session, state, cancelled)
 
 
-def missing_nodes(desired: DesiredState, state: ClusterState) -> list[str]:
-    """Name the reachable nodes that are not members, are learners, or were added and never started."""
-    return [
-        node.name
-        for node in desired.cluster.nodes
-        if node.name in state.hosts and _is_missing(desired, state, node)
-    ]
-
-
-def _is_missing(desired: DesiredState, state: ClusterState, node: NodeSpec) -> bool:
-    """Whether a node needs `add-node`. A founding member that never started does not: `deploy` starts it."""
-    member = member_of(desired.cluster, state, node)
-    if member is None or member.learner:
-        return True
-    return not member.started and member.id != desired.bootstrap_member_id(node)
-
-
 def _refuse_while_voter_lost(desired: DesiredState, state: ClusterState, names: Sequence[str]) -> None:
     """Refuse while a lost voter keeps etcd from adding a member. Advise the `replace-node` that fills its vacancy."""
     new_nodes = [
@@ -140,7 +144,7 @@ def plan(desired: DesiredState, state: ClusterState, names: Sequence[str]) -> Pl
         members = joiner.members_after
         joined[name] = joiner.host_after
     stages.append(initial_cluster.update_stage(cluster, state, members, joined))
-    voters = sum(not member.learner for member in members)
+    voters = sum(not member.learner and member.name not in cluster.leaving for member in members)
     return Plan(
         f"add {', '.join(names) or 'nodes'} to {cluster.name}",
         tuple(stage for stage in stages if stage.steps),

@@ -24,7 +24,6 @@ from ...observed import rows
 from ...observed.member.matching import peer_url
 from ...observed.member.member_state import Member
 from ...observed.state import ClusterState, HostState
-from ...pki import left_behind
 from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.permit import Permit, permit
@@ -51,6 +50,11 @@ class Leaver:
     def stamp(self) -> str:
         """The suffix of data that is moved aside."""
         return f"{self.at:%Y%m%dT%H%M%S}"
+
+    @property
+    def is_retired(self) -> bool:
+        """Whether the node has `remove: true`. Its entry then stays in the inventory."""
+        return any(node.name == self.target.name for node in self.cluster.retired_nodes)
 
     @property
     def removal(self) -> Intent:
@@ -140,22 +144,11 @@ def remove_from_inventory(session: Session, state: ClusterState, node: NodeSpec)
     find_member = partial(listed_as, session.cluster, state, node)
     if reason := membership.why_unconfirmed(state, find_member, but=name):
         raise Failed(f"{name} stays in {source.name}: {reason}", "see `members`, then run the task again")
-    generation = session.certs.load()
-    if generation and any(owner == name for owner, _ in generation.credentials):
-        if name not in state.hosts:  # so it was not cleaned
-            session.certs.store().append(left_behind.record_files(generation, name), left_behind.FOLDER)
-        credentials = {
-            (owner, kind): credential
-            for (owner, kind), credential in generation.credentials.items()
-            if owner != name
-        }
-        leaves = {(owner, kind): leaf for (owner, kind), leaf in generation.leaves.items() if owner != name}
-        reason = f"{name} is no longer a node"
-        session.certs.save(
-            replace(generation, credentials=credentials, leaves=leaves, unsaved_changes=(reason,))
-        )
-    editing.drop_node(source, name)
-    session.ui.tell(f"{name} was removed from {source.name}")
+    if generation := session.certs.load():
+        session.certs.save(session.certs.without_nodes(generation, [name], is_cleaned=name in state.hosts))
+    if name not in session.cluster.leaving:
+        editing.drop_node(source, name)
+        session.ui.tell(f"{name} was removed from {source.name}")
 
 
 def listed_as(
@@ -206,11 +199,13 @@ def node_notes(leaver: Leaver) -> Iterator[str]:
     node = leaver.target.node
     if node is None:
         return
-    yield f"afterwards, {node.name} is removed from {leaver.cluster.source.name}"
+    if not leaver.is_retired:
+        yield f"afterwards, {node.name} is removed from {leaver.cluster.source.name}"
     for client in leaver.cluster.clients:
         if any(host.name == node.name for host in client.hosts):
+            how = "so its entry must stay too" if leaver.is_retired else "with its address and login"
             yield (
-                f"{node.name} stays a host of {client.name}, with its address and login. If {client.name} no longer "
+                f"{node.name} stays a host of {client.name}, {how}. If {client.name} no longer "
                 f"runs there, take it out of `clients.{client.name}.hosts`"
             )
     issued = leaver.generation.leaves if leaver.generation else {}
@@ -218,8 +213,8 @@ def node_notes(leaver: Leaver) -> Iterator[str]:
         last_expiry = max(leaf.not_after for leaf in leaves)
         serials = ", ".join(leaf.serial for leaf in leaves)
         yield (
-            f"its certificates ({serials}) stay valid until {last_expiry:%Y-%m-%d}: if its keys may have leaked, "
-            "revoke each one afterwards with `certs.revoke --serial SERIAL`"
+            f"the certificates of {node.name} ({serials}) stay valid until {last_expiry:%Y-%m-%d}: "
+            "if its keys may have leaked, revoke each one afterwards with `certs.revoke --serial SERIAL`"
         )
 
 

@@ -56,14 +56,14 @@ def observe_for_join(
 ) -> tuple[DesiredState, ClusterState]:
     """Return the desired state for these new members, at a version that the others accept, and observe the hosts."""
     desired = _prepare_desired(session, names)
-    state = apply.observe(session, desired, links=True, leaving=leaving)
+    state = apply.observe(session, desired, links=True, leaving=[leaving])
     _refuse_uncertified_members(session.cluster, desired, state)
     version = version_to_join(desired.cluster, state, names)
     if version == desired.cluster.version or version_was_changed_elsewhere(session):
         return desired, state
     session.ui.tell(f"a change of etcd's version is unfinished, so new members get etcd {version}")
     desired = replace(desired, cluster=settings.at_release(desired.cluster, version))
-    return desired, apply.observe(session, desired, links=True, leaving=leaving)
+    return desired, apply.observe(session, desired, links=True, leaving=[leaving])
 
 
 def _prepare_desired(session: Session, names: Sequence[str]) -> DesiredState:

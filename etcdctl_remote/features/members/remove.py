@@ -24,6 +24,7 @@ from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
 from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import membership, pending_change
+from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.lost_certificates import require_certificates
 from ...engine.rollout.observe_members import observe_members
 from ...engine.rollout.pending_change import PendingChange, Task
@@ -58,7 +59,8 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
         return _report_removed(cluster, generation, name)
 
     leaver = Leaver(cluster, generation, find(cluster, state, name), datetime.now(UTC))
-    editing.refuse_uneditable(editing.drop_node, cluster.source, name)
+    if not leaver.is_retired:
+        editing.refuse_uneditable(editing.drop_node, cluster.source, name)
 
     task_plan = membership.with_risks(plan(leaver, state))
     if (member := leaver.target.member) and member.started and not member.learner:
@@ -75,6 +77,12 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
         membership.verify_done(plan(remains, state), "the member is not completely removed")
         leave.remove_from_inventory(session, state, node)
     return task_plan
+
+
+def forecast(desired: DesiredState, expected: ClusterState, target: Target) -> Plan:
+    """Plan a removal from the cluster as other changes will leave it. Only to show it."""
+    leaver = Leaver(desired.cluster, desired.generation, target, datetime.now(UTC))
+    return membership.with_risks(plan(leaver, expected))
 
 
 def _report_removed(cluster: ClusterSpec, generation: Generation, name: str) -> Plan:
@@ -103,7 +111,8 @@ def plan(leaver: Leaver, state: ClusterState) -> Plan:
         *leave.uninstall_stages(leaver, state),
         initial_cluster.update_stage(cluster, state, remaining, joined={}),
     )
-    notes = (*_notes(remaining), *leave.member_notes(target, state), *kept_log_files(cluster, [target.name]))
+    parity = () if leaver.is_retired else _notes(remaining)  # the inventory warns of its own number
+    notes = (*parity, *leave.member_notes(target, state), *kept_log_files(cluster, [target.name]))
     return Plan(
         f"remove {target.name} from {cluster.name}",
         tuple(stage for stage in stages if stage.steps),

@@ -34,7 +34,7 @@ from ..clients import endpoint_change
 from . import release_change, upgrade_path, version_conditions
 from .auth_check import refuse_status_denied
 from .first_backup import prepare_backup
-from .inventory_version import record_version, refuse_unfit_inventory
+from .inventory_version import record_version, refuse_unfit_settings, refuse_unwritable_version
 from .put_back import find_stranded, put_back_stranded
 from .release_change import ReleaseChange
 from .restarts import add_versions_to_errors, restart_members, verify
@@ -60,9 +60,10 @@ def downgrade(session: Session, consent: Consent, newest: Version, *, exact: boo
             return upgrade(session, consent, UpgradeRequest(target, older_patch=True))
         # A run may have been killed after the last restart, before it wrote the inventory.
         if cluster.version.minor_version != target.minor_version and not consent.dry_run:
-            record_version(session, target)
+            record_version(session, change, target)
         return Plan(f"downgrade {cluster.name}")
-    refuse_unfit_inventory(cluster.source, (target,))
+    refuse_unfit_settings(cluster.source, (target,))
+    refuse_unwritable_version(cluster.source, (target,))
     refuse_status_denied(session, state, (target,))
     endpoint_change.refuse_pending(session)
 
@@ -89,7 +90,7 @@ def _plan_and_downgrade(
             verify(session, change, target)
 
     if whole_plan and confirm_and_execute(session, consent, whole_plan, state, downgrade_members):
-        record_version(session, target)
+        record_version(session, change, target)
     return whole_plan
 
 

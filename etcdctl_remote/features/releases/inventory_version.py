@@ -10,17 +10,21 @@ from ...desired.inventory.model import Version
 from ...engine.session.session import Session
 from ...errors import Failed, Problem, UsageError
 from ...plan.events import Reached
+from .release_change import ReleaseChange
 
 ENABLE_V2 = "enable-v2"
 
 
-def refuse_unfit_inventory(path: Path, stops: Sequence[Version]) -> None:
-    """Refuse an inventory that is invalid for a version on the way (`stops`), or whose `version` cannot be written."""
+def refuse_unfit_settings(path: Path, stops: Sequence[Version]) -> None:
+    """Refuse an inventory that is invalid for a version on the way (`stops`)."""
     if mistakes := reader.mistakes_at(path, stops, without=ENABLE_V2):
         via = " → ".join(map(str, stops))
         raise UsageError(
             "\n".join(mistakes), f"fix those lines so that they are valid for etcd {via}; nothing was changed"
         )
+
+
+def refuse_unwritable_version(path: Path, stops: Sequence[Version]) -> None:
     try:
         for version in stops:
             editing.set_version(path, version, without=_obsolete_setting(version), trial=True)  # only a test
@@ -32,9 +36,11 @@ def refuse_unfit_inventory(path: Path, stops: Sequence[Version]) -> None:
         ) from problem
 
 
-def record_version(session: Session, version: Version) -> None:
+def record_version(session: Session, change: ReleaseChange, version: Version) -> None:
     """Write the release that all members run into the inventory and the journal."""
     session.record_event(Reached(str(version)))
+    if not change.edits_inventory:
+        return
     path = session.cluster.source
     try:
         changed = editing.set_version(path, version, without=_obsolete_setting(version))

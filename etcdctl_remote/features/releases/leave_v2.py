@@ -50,9 +50,10 @@ def plan(change: ReleaseChange, usage: V2Usage, state: ClusterState, running: Ve
         Circumstance.V2_KEYS,
         f"all keys of the v2 API are removed; only {usage.keys_file.name}, beside the backups, will have them",
     )
+    edit = ", and the inventory loses `enable-v2`" if change.edits_inventory else ""
     notes = [
         *usage.notes,
-        f"members run with `snapshot-count: {SNAPSHOT_COUNT}` until they have 3.6, and the inventory loses `enable-v2`",
+        f"members run with `snapshot-count: {SNAPSHOT_COUNT}` until they have 3.6{edit}",
     ]
     if not usage.enabled:
         notes.append("the v2 API is turned on, and off again, only if the first snapshot still has keys")
@@ -96,7 +97,8 @@ def _remove_keys_and_turn_off(
             refuse_written(usage.keys, usage.api.listed())  # if a client has written since the plan
         session.execute(Plan("remove the v2 keys", (_removal_stage(usage, keys),)))
         session.ui.tell(f"{usage.keys_file.name} has the removed keys: {format_keys(keys)}")
-    record_v2_off(session)
+    if change.edits_inventory:
+        record_v2_off(session)
     remaining_keys = restart_and_read_keys(change.nodes, enabled=False)
     if remaining_keys:
         raise Refused(

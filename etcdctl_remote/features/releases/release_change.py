@@ -50,6 +50,8 @@ class ReleaseChange:
     """The risks that the operator saw in the plan and accepted."""
     pause: bool = False
     """Whether the run ends after one member's restart, as `--pause` asks."""
+    edits_inventory: bool = True
+    """Whether `version` in the inventory follows the members. `deploy` never edits that file."""
     temporary_settings: Mapping[str, str] = field(default_factory=dict)
     """Settings that take the place of the inventory's."""
 

@@ -39,10 +39,10 @@ from ...plan.step import Plan, Stage
 from ...values.dangers import Circumstance, Danger
 from ..patroni import patroni
 from ..patroni.record import paused_by_us
-from . import checkpoint, leave_v2, release_change, upgrade_path, v2_usage, version_conditions
+from . import checkpoint, leave_v2, put_back, release_change, upgrade_path, v2_usage, version_conditions
 from .auth_check import check_clients, refuse_status_denied
 from .first_backup import prepare_backup
-from .inventory_version import record_version, refuse_unfit_inventory
+from .inventory_version import record_version, refuse_unfit_settings, refuse_unwritable_version
 from .put_back import find_stranded, put_back_stranded
 from .release_change import ReleaseChange
 from .restarts import add_versions_to_errors, await_cluster_version, observe_serving, restart_members, verify
@@ -58,6 +58,8 @@ class UpgradeRequest:
     """Whether to stop after each member."""
     older_patch: bool = False
     """Whether the target is an older patch of the same minor version, which etcd treats like an upgrade."""
+    edits_inventory: bool = True
+    """False if the inventory has the target already. The session's cluster must then be at the oldest version in use."""
 
 
 def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan:
@@ -67,26 +69,71 @@ def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan
     """
     cluster = require_addresses(session.cluster)
     target = request.target
-    change = ReleaseChange(cluster, release_change.require_current_certificates(session), pause=request.pause)
+    generation = release_change.require_current_certificates(session)
+    change = ReleaseChange(cluster, generation, pause=request.pause, edits_inventory=request.edits_inventory)
     state = release_change.observe_and_refuse(session, change, target)
     if fallback := find_stranded(session, change, state, target):  # a killed run left a member down
         return put_back_stranded(
             session, consent, change, fallback, lambda: upgrade(session, consent, request)
         )
+    releases = _find_releases(change, state, request)
+    refuse_status_denied(session, state, releases)
+    change = _with_releases(session, consent, change, state, releases)
+    return _plan_and_upgrade(session, consent, change, state, target)
+
+
+def forecast(
+    session: Session,
+    consent: Consent,
+    change: ReleaseChange,
+    request: UpgradeRequest,
+    expected: ClusterState,
+    today: ClusterState,
+) -> Plan:
+    """Plan the upgrade of the cluster as other changes will leave it. Only to show it. The members of `today` are asked."""
+    if fallback := find_stranded(session, change, expected, request.target):
+        return put_back.plan(change, fallback, expected)
+    releases = _find_releases(change, expected, request)
+    refuse_status_denied(session, today, releases)
+    change = replace(_with_releases(session, consent, change, expected, releases), edits_inventory=False)
+    usage = _find_v2_usage(session, change, today)
+    whole_plan = plan(change, _preparation(change, expected, usage), expected, usage)
+    return whole_plan.then(check_clients(session, request.target))
+
+
+def _find_releases(
+    change: ReleaseChange, state: ClusterState, request: UpgradeRequest
+) -> tuple[Version, ...]:
+    """List the versions that all members must run in turn, and refuse an inventory that does not fit one of them."""
+    cluster = change.cluster
+    target = request.target
     running = release_change.require_running_releases(cluster, state)
     releases = upgrade_path.find_upgrade_path(running, target, back=request.older_patch)
     other_links = linked_releases(cluster, state) - {str(target)}  # a killed run has left them
     if not releases and (other_links or _has_former_unit(change, state, target)):
         releases = (target,)  # once more, to give those hosts the right files
-    refuse_unfit_inventory(cluster.source, releases)
-    refuse_status_denied(session, state, releases)
+    refuse_unfit_settings(cluster.source, releases)
+    if request.edits_inventory:
+        refuse_unwritable_version(cluster.source, releases)
+    return releases
 
+
+def _with_releases(
+    session: Session,
+    consent: Consent,
+    change: ReleaseChange,
+    state: ClusterState,
+    releases: tuple[Version, ...],
+) -> ReleaseChange:
+    """Get the archives of these versions, and find the locations for the backup."""
+    if not releases:
+        return change
+    running = release_change.require_running_releases(change.cluster, state)
     intermediates = upgrade_path.intermediates(running, releases)
     archives = acquire_all_archives(session, releases, state, consent.dry_run, intermediates)
-    if releases:
-        backup = prepare_backup(session, running.values())
-        change = replace(change, releases=releases, archives=archives, backup=backup)
-    return _plan_and_upgrade(session, consent, change, state, target)
+    return replace(
+        change, releases=releases, archives=archives, backup=prepare_backup(session, running.values())
+    )
 
 
 def _plan_and_upgrade(
@@ -111,7 +158,7 @@ def _plan_and_upgrade(
         if executed and not executed.result:  # `--pause` has ended the run early
             return replace(whole_plan, title=f"{whole_plan.title} (paused: run the same command to continue)")
     if not consent.dry_run:
-        record_version(session, target)
+        record_version(session, change, target)
         if usage:
             _tell_paused_patroni(session)
     return whole_plan
@@ -265,7 +312,7 @@ def _rewrite_members(state: ClusterState) -> Plan:
 def _pass_intermediate(session: Session, change: ReleaseChange, release: Version) -> bool:
     """Write an intermediate version into the inventory; return whether to continue. A failed write is retried at the end."""
     try:
-        record_version(session, release)
+        record_version(session, change, release)
     except Failed as problem:
         session.ui.tell(str(problem))
     if change.pause:

@@ -120,6 +120,11 @@ def _first_advice(session: Session, state: ClusterState) -> Iterator[Coded]:
     yield from (
         Coded("start-unguarded", f"{name}: {problem}") for name, problem in unguarded_starts(state).items()
     )
+    yield from (
+        Coded("node-leaving", f"{name} has `remove: true`, and is not removed yet: run `deploy`")
+        for name in session.cluster.leaving
+        if state.has_quorum
+    )
     if state.formed and lost_certificates.store_is_lost(session):
         fix = lost_certificates.advise_restore(session.cluster)
         message = f"the certificates of {session.cluster.name} are missing on this computer"

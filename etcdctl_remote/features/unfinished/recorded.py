@@ -91,9 +91,8 @@ def _rest(session: Session, cluster: ClusterSpec, state: ClusterState, work: Wor
             return ending
     if is_half_done:
         return ending
-    return (
-        BY_DEPLOY if _has_plan(session) else None
-    )  # such as the clients' files; the task itself would begin anew
+    # What is left may be the clients' files, for example. The task itself would begin anew.
+    return BY_DEPLOY if _has_plan(session) else None
 
 
 def _not_restarted(cluster: ClusterSpec, state: ClusterState, work: Work) -> Iterator[str]:
@@ -132,7 +131,8 @@ def _has_current_store(session: Session) -> bool:
 
 def _plan_of_deploy(session: Session) -> Plan | None:
     """Return what `plan` would show; None if it cannot be made."""
-    return session.plan_silently(session) if _has_current_store(session) and not session.unreachable else None
+    is_complete = not session.apart_from(session.cluster.leaving).unreachable
+    return session.plan_silently(session) if _has_current_store(session) and is_complete else None
 
 
 def _has_plan(session: Session) -> bool:
@@ -166,6 +166,8 @@ def _precondition(rest: Ending, session: Session, state: ClusterState) -> str:
     """Return the words that postpone the command, if it could not run now."""
     changes = member_changes(rest)
     needed = [change.joining for change in changes] if changes else state.unreachable
+    if rest == BY_DEPLOY:
+        needed = [name for name in needed if name not in session.cluster.leaving]
     if absent := sorted(name for name in needed if name in state.unreachable):
         return f"once {join_words(absent)} {'is' if len(absent) == 1 else 'are'} reachable, "
     if rest.task in ROLLING and state.serving.keys() != state.hosts.keys():

@@ -8,7 +8,7 @@ change, by any operator, and so show whether the store is outdated.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, closing, contextmanager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, nullcontext
 from dataclasses import replace
 from functools import cache, partial
 from pathlib import Path
@@ -18,8 +18,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...engine.connect.ownership_checks import refuse_foreign_hosts
 from ...engine.session.records import Records
 from ...engine.session.session import Session
-from ...engine.session.task_policy import Mode, StoreUse, TaskPolicy
-from ...engine.session.user_interface import UserInterface
+from ...engine.session.task_policy import StoreUse, TaskPolicy
 from ...errors import Problem, Refused
 from ...features.unfinished.at_end import report_unfinished_after
 from ...local.background import start_in_background
@@ -71,25 +70,24 @@ def _attached_installation(session: Session) -> object:
 def _prepare_managed(session: Session, policy: TaskPolicy) -> Iterator[Session]:
     """Prepare the session of a cluster that we manage. After a change, complete its record on the hosts."""
     cluster = session.cluster
-    ui = session.ui
     is_change = policy.mode == "change"
-    if session.unreachable and policy.needs_all_hosts:
-        from ...engine.connect import unreachable_hosts
-
-        raise unreachable_hosts.explain_unreachable(session)
+    _require_hosts(session, policy)
     _keep_secrets_out_of_git(session, policy)
     get_records = _start_reading_records(session, policy)
-    session = refuse_foreign_hosts(session, policy)
-    connections = MemberConnections(session.certs.tls_context, session.certs.login)
     with ExitStack() as stack:
+        if cluster.retired_nodes and not policy.leaves_out_retired:
+            session = stack.enter_context(_with_leaving_nodes(session, policy))
+            get_records = _start_reading_records(session, policy)  # they may be the only hosts with a record
+        session = _check_hosts(session, policy, refuse_foreign_hosts)
+        connections = MemberConnections(session.certs.tls_context, session.certs.login)
         session = replace(
             session,
             contact=replace(session.contact, connections=connections),
             # Connects at the first call, if any, and stays connected until the session ends.
-            client_hosts=cache(lambda: stack.enter_context(_connect_client_hosts(cluster, ui, policy.mode))),
+            client_hosts=cache(lambda: stack.enter_context(_connect_client_hosts(session, policy))),
         )
         if is_change:
-            connections.open_ahead(cluster, session.fleet.hosts)
+            connections.open_ahead(session.cluster, session.fleet.hosts)
             session = stack.enter_context(_hold_lock(session, policy))
             session.guards.refuse_edited_inventory()  # we may have waited long for the lock
         session = _check_addresses_and_store(session, policy, get_records)
@@ -107,13 +105,41 @@ def _prepare_managed(session: Session, policy: TaskPolicy) -> Iterator[Session]:
             yield session
 
 
+def _require_hosts(session: Session, policy: TaskPolicy) -> None:
+    needed = session.apart_from(session.cluster.leaving) if policy.converges else session
+    if needed.unreachable and policy.needs_all_hosts:
+        from ...engine.connect import unreachable_hosts
+
+        raise unreachable_hosts.explain_unreachable(needed)
+
+
+def _with_leaving_nodes(session: Session, policy: TaskPolicy) -> AbstractContextManager[Session]:
+    from ...engine.connect.leaving_nodes import with_leaving_nodes
+    from ...features.team.store_check import read_records
+
+    return with_leaving_nodes(
+        session, partial(read_records, session, policy), read_only=policy.mode == "read"
+    )
+
+
+def _check_hosts(
+    session: Session, policy: TaskPolicy, check: Callable[[Session, TaskPolicy], Session]
+) -> Session:
+    """Run a check that refuses hosts, or leaves them out. The host of a leaving node may already serve another purpose."""
+    if not session.cluster.leaving:
+        return check(session, policy)
+    session = check(session, replace(policy, needs_all_hosts=False))
+    _require_hosts(session, policy)
+    return session
+
+
 def _check_addresses_and_store(
     session: Session, policy: TaskPolicy, get_records: Callable[[], Records]
 ) -> Session:
     if any(node.interface or node.dns_name for node in session.cluster.nodes):  # addresses to look up
         from ...engine.connect.addresses import with_addresses
 
-        session = with_addresses(session, policy)
+        session = _check_hosts(session, policy, with_addresses)
     if policy.store is not StoreUse.UNCHECKED:
         from ...features.team.store_check import check_store, read_records
 
@@ -152,20 +178,26 @@ def _start_reading_records(session: Session, policy: TaskPolicy) -> Callable[[],
 
 @contextmanager
 def _connect_client_hosts(
-    cluster: ClusterSpec, ui: UserInterface, mode: Mode
+    session: Session, policy: TaskPolicy
 ) -> Iterator[tuple[Fleet, Mapping[str, Problem]]]:
     """Connect to the hosts of the clients that can be reached. A host that is also a node gets a second connection."""
-    hosts_by_name = {host.name: host for client in cluster.clients for host in client.hosts}
+    cluster = session.cluster
+    clients = cluster.clients
+    if cluster.retired_clients:
+        from ...features.clients.departed import leaving_clients
+
+        clients += leaving_clients(session)
+    hosts_by_name = {host.name: host for client in clients for host in client.hosts}
     hosts = tuple(hosts_by_name.values())
     if not hosts:
         yield Fleet({}), {}
         return
     fleet, unreachable = Fleet.connect(
         replace(cluster, nodes=hosts),
-        read_only=mode == "read",
+        read_only=policy.mode == "read",
         require_all=False,
-        password=ui.password,
-        tell=ui.tell,
+        password=session.ui.password,
+        tell=session.ui.tell,
         called="client host",
     )
     with closing(fleet):

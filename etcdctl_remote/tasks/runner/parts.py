@@ -14,7 +14,7 @@ from ...engine.installation.choice import installation_of
 from ...engine.rollout.restore_state import finishing_task, refuse_task
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
-from ...engine.session.task_policy import TaskPolicy
+from ...engine.session.task_policy import ClientUpdate, TaskPolicy
 from ...engine.session.user_interface import UserInterface
 from ...errors import Refused, UsageError
 from ...features.auth import node_users
@@ -23,6 +23,7 @@ from ...features.clients.endpoint_change import EndpointChange
 from ...features.clients.last_endpoint import LastEndpoint
 from ...features.clients.part import ClientsPart
 from ...features.compare.part import RevisionsPart
+from ...features.converge.renewal import choose_renewal
 from ...features.patroni.part import PatroniPart
 from ...features.recovery.ending import ClosingPart, ClusterIdPart, VerificationPart
 from ...features.recovery.newer_data_part import NewerDataPart
@@ -82,7 +83,7 @@ def _run(
             yield VerificationPart(unfinished)
         if managed and policy.clients:
             yield EndpointChange(session)
-            yield ClientsPart(session, policy.clients)
+            yield ClientsPart(session, _with_renewal(session, policy, policy.clients))
         if managed and not (policy.clients or policy.writes_units):
             yield LastEndpoint(session)
         if managed and policy.keeps_schedule:
@@ -115,6 +116,10 @@ def _run(
         if not change.asked and (doubt := history.doubt()) and doubt.expulsion:
             raise refusal(doubt) from own_refusal
         raise
+
+
+def _with_renewal(session: Session, policy: TaskPolicy, update: ClientUpdate) -> ClientUpdate:
+    return replace(update, to_renew=choose_renewal(session).due) if policy.converges else update
 
 
 def _without_record(session: Session) -> Session:

@@ -218,7 +218,7 @@ class CanaryListener:
         from ...plan.events import StepStarted, Watched
 
         if isinstance(event, Watched):
-            self.report = event.report
+            self.report = self.report.then(event.report) if self.report else event.report
         if isinstance(event, StepStarted) and event.stops:
             self.stopped.add(event.host)
 

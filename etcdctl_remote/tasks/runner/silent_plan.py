@@ -9,7 +9,7 @@ from ...engine.session.session import Guards, Session
 from ...engine.session.task_policy import PLAN
 from ...engine.session.user_interface import UserInterface
 from ...errors import Problem
-from ...features.deploy.deploy import deploy
+from ...features.converge.converge import converge
 from ...plan.step import Plan
 from .parts import run_with_parts
 
@@ -31,6 +31,6 @@ def plan_silently(session: Session) -> Plan | None:
     silent = replace(session, ui=UserInterface(), journal=None, guards=Guards())
     consent = Consent(lambda plan: None, _Nobody(), dry_run=True)
     try:
-        return run_with_parts(silent, consent, PLAN, deploy)
+        return run_with_parts(silent, consent, PLAN, converge)
     except Problem:
         return None

@@ -42,6 +42,23 @@ def undeployable(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     return {name: reason for name, reason in unresolved.items() if name in misplaced} or unresolved
 
 
+def missing_nodes(desired: DesiredState, state: ClusterState) -> list[str]:
+    """Name the reachable nodes that are not members, are learners, or were added and never started."""
+    return [
+        node.name
+        for node in desired.cluster.nodes
+        if node.name in state.hosts and _is_missing(desired, state, node)
+    ]
+
+
+def _is_missing(desired: DesiredState, state: ClusterState, node: NodeSpec) -> bool:
+    """Whether a node needs `add-node`. A founding member that never started does not: `deploy` starts it."""
+    member = member_of(desired.cluster, state, node)
+    if member is None or member.learner:
+        return True
+    return not member.started and member.id != desired.bootstrap_member_id(node)
+
+
 def moving_voters(desired: DesiredState, state: ClusterState) -> dict[str, Member]:
     """Find the voters whose peer URL a deploy changes: those in `desired.moving`, and all whose port changes."""
     return {
@@ -112,8 +129,8 @@ def differences(desired: DesiredState, state: ClusterState) -> dict[str, str]:
         name = member.name or f"{member.id:x}"
         if peer := next((url for url in member.peer_urls if url not in inventory_urls), ""):
             reasons[name] = (
-                f"member {member.id:x} at {peer} is not in the inventory: add it there, or run "
-                f"`remove-node --name {name}`"
+                f"member {member.id:x} at {peer} is not in the inventory: add it there, with `remove: true` if it "
+                f"is to leave, or run `remove-node --name {name}`"
             )
     return reasons
 

@@ -15,11 +15,12 @@ import pytest
 
 from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.engine.rollout import planner
+from etcdctl_remote.engine.rollout.checks.member_list import missing_nodes
 from etcdctl_remote.engine.rollout.checks.safety import refuse_unfit_hosts
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.features.members import arguments
-from etcdctl_remote.features.members.add import missing_nodes, plan, with_unreachable
+from etcdctl_remote.features.members.add import plan, with_unreachable
 from etcdctl_remote.features.members.join import CatchUp
 from etcdctl_remote.features.members.new_hosts import refuse_unfit_nodes
 from etcdctl_remote.observed.host.file_state import Marker

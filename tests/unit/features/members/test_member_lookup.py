@@ -15,9 +15,9 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.engine.rollout import membership
+from etcdctl_remote.engine.rollout.checks.member_list import missing_nodes
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.features.members.add import missing_nodes
 from etcdctl_remote.features.members.leave import listed_as
 from etcdctl_remote.features.members.new_hosts import refuse_unfit_nodes
 from etcdctl_remote.features.members.target import find

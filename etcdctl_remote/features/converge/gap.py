@@ -1,0 +1,88 @@
+"""Find the differences from the inventory that need more than new files and restarts."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from ...desired.inventory.model import ClusterSpec, Version
+from ...engine.rollout import pending_change
+from ...engine.rollout.checks.member_list import missing_nodes
+from ...engine.rollout.checks.release import member_versions
+from ...engine.rollout.desired_state import DesiredState
+from ...engine.rollout.membership import nodes_by_id
+from ...engine.session.session import Session
+from ...observed.diagnosis.mixed_versions import downgrade_target
+from ...observed.member.matching import peer_url
+from ...observed.state import ClusterState
+from ..deploy.departures import find_departures
+
+
+@dataclass(frozen=True)
+class Gap:
+    """What stands between the cluster and an ordinary deploy. It is false if nothing does."""
+
+    dead: tuple[str, ...] = ()
+    """The nodes with `remove: true` that are no serving voters: down, unreachable, learners, or half removed."""
+    joining: tuple[str, ...] = ()
+    alive: tuple[str, ...] = ()
+    """The other nodes with `remove: true`."""
+    old_version: Version | None = None
+    """The oldest version in use, if the inventory has a newer one."""
+    clients: tuple[str, ...] = ()
+    """The clients with `remove: true` whose certificates this run revokes."""
+
+    @property
+    def leaving(self) -> tuple[str, ...]:
+        return (*self.dead, *self.alive)
+
+    def __bool__(self) -> bool:
+        return bool(self.leaving or self.joining or self.old_version or self.clients)
+
+
+def find_gap(session: Session, desired: DesiredState, state: ClusterState) -> Gap:
+    """Compare the inventory with the member list. Without one, as before the first start, there is no gap."""
+    if not state.members:
+        return Gap()
+    cluster = session.cluster
+    leaving = (*cluster.leaving, *_members_without_host(cluster, state))
+    # Another task's unfinished change explains why these are no members. To add them could undo it.
+    half_way = pending_change.advice(cluster, state)
+    return Gap(
+        dead=tuple(name for name in leaving if name not in state.serving),
+        joining=tuple(name for name in missing_nodes(desired, state) if name not in (*leaving, *half_way)),
+        alive=tuple(name for name in leaving if name in state.serving),
+        old_version=_old_version(session, state),
+        clients=_revoked_clients(session, desired, state),
+    )
+
+
+def _members_without_host(cluster: ClusterSpec, state: ClusterState) -> list[str]:
+    """Name the retired nodes that are members again although their removal had ended, as after `restore --undo`."""
+    places = {(node.name, peer_url(cluster, node)) for node in cluster.retired_nodes}
+    without_node = (member for member in state.members if member.id not in nodes_by_id(cluster, state))
+    return [
+        member.name
+        for member in without_node
+        if any((member.name, url) in places for url in member.peer_urls)
+    ]
+
+
+def _old_version(session: Session, state: ClusterState) -> Version | None:
+    """During a downgrade, the inventory still has the newer version. That is no wish to go back to it."""
+    cluster = session.cluster
+    running = member_versions(cluster, state)
+    versions = [
+        version for name, version in running.items() if name in state.serving or name not in cluster.leaving
+    ]
+    goes_back = downgrade_target(state) or any(
+        work.ending.task == "downgrade" for work in session.records.unfinished
+    )
+    if goes_back or not versions or max(versions) > cluster.version:
+        return None
+    return min(versions) if min(versions) < cluster.version else None
+
+
+def _revoked_clients(session: Session, desired: DesiredState, state: ClusterState) -> tuple[str, ...]:
+    retired = [client.name for client in session.cluster.retired_clients]
+    revoked = find_departures(session, desired, state).names if retired else ()
+    return tuple(name for name in retired if name in revoked)

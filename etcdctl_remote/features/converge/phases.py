@@ -1,0 +1,180 @@
+"""The phases of a deploy with a gap, in their order. Each is the procedure of a task that also runs by itself.
+
+`forecast` refuses what could not work, returns the phase's plan, and moves the `Outlook` past it. `run` does the work.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from typing import Protocol
+
+from ...desired.etcd.settings import at_release
+from ...desired.inventory.model import ClusterSpec
+from ...engine.rollout.desired_state import DesiredState
+from ...engine.rollout.plan_notes import with_signing_notes
+from ...engine.session.consent import Consent
+from ...engine.session.session import Session
+from ...observed.state import ClusterState
+from ...pki import shared_secrets
+from ...pki.generation import Due, Generation
+from ...pki.renewal import renew_leaves
+from ...plan.step import Plan
+from ..certificates import rotate
+from ..clients import uninstall
+from ..deploy import deploy
+from ..members import add, remove
+from ..members.ending import close_notes
+from ..members.target import find
+from ..releases import upgrade
+from ..releases.release_change import ReleaseChange
+from . import foresight
+from .gap import Gap
+
+
+def in_order(gap: Gap, inventory: ClusterSpec, due: Due) -> Iterator[Phase]:
+    """The cluster keeps as many working members as it can, and has them all before the first one restarts."""
+    yield from map(Leave, gap.dead)  # etcd adds no member while too many are down
+    if gap.joining:
+        yield Join(gap.joining)
+    yield from map(Leave, gap.alive)
+    yield CloseNotes()
+    yield Renew(due)  # an upgrade needs certificates that fit the inventory
+    if gap.old_version:
+        yield Upgrade(upgrade.UpgradeRequest(inventory.version, edits_inventory=False))
+    if gap.clients:
+        yield UninstallClients(gap.clients)  # once their certificates are revoked, they are ignored
+    yield Deploy(inventory)
+
+
+@dataclass
+class Outlook:
+    """The cluster as a phase will find it."""
+
+    session: Session
+    consent: Consent
+    today: ClusterState
+    """The members that serve now, which a forecast can ask."""
+    cluster: ClusterSpec
+    """The nodes that have not left, with the version and the auth that the members have."""
+    generation: Generation
+    state: ClusterState
+
+    @property
+    def desired(self) -> DesiredState:
+        return DesiredState(self.cluster, self.generation)
+
+
+class Phase(Protocol):
+    def forecast(self, outlook: Outlook) -> Plan: ...
+
+    def run(self, session: Session, consent: Consent) -> Plan: ...
+
+
+@dataclass(frozen=True)
+class Leave:
+    name: str
+
+    def forecast(self, outlook: Outlook) -> Plan:
+        target = find(outlook.cluster, outlook.state, self.name)
+        plan = remove.forecast(outlook.desired, outlook.state, target)
+        remaining = foresight.without(outlook.state, [self.name], [target.member] if target.member else [])
+        outlook.state = foresight.with_files(remaining, plan)
+        outlook.cluster = outlook.cluster.without([self.name])
+        return plan
+
+    def run(self, session: Session, consent: Consent) -> Plan:
+        return remove.remove_node(session, consent, self.name)
+
+
+@dataclass(frozen=True)
+class Join:
+    names: tuple[str, ...]
+
+    def forecast(self, outlook: Outlook) -> Plan:
+        plan = add.forecast(outlook.session, outlook.consent, outlook.desired, outlook.state, self.names)
+        for name in self.names:
+            outlook.state = foresight.with_voter(outlook.desired, outlook.state, outlook.cluster.node(name))
+        of_old_members = [stage for stage in plan.stages if not set(stage.hosts) <= set(self.names)]
+        outlook.state = foresight.with_files(outlook.state, Plan("", tuple(of_old_members)))
+        return plan
+
+    def run(self, session: Session, consent: Consent) -> Plan:
+        return add.add_node(session, consent, self.names)
+
+
+class CloseNotes:
+    """Delete the notes of the member changes. From here on, only `deploy` finishes a run that is killed."""
+
+    def forecast(self, outlook: Outlook) -> Plan:
+        return Plan("")
+
+    def run(self, session: Session, consent: Consent) -> Plan:
+        close_notes(session)
+        return Plan("")
+
+
+@dataclass(frozen=True)
+class Renew:
+    due: Due
+
+    def forecast(self, outlook: Outlook) -> Plan:
+        now = datetime.now(UTC)
+        saved = replace(outlook.generation, unsaved_changes=(), pending_requests={})
+        outlook.generation = renew_leaves(saved, outlook.cluster, now, self.due, moving=True)
+        if not outlook.generation.unsaved_changes:
+            return Plan("")
+        plan = with_signing_notes(rotate.plan(outlook.desired, outlook.state, now), outlook.desired)
+        outlook.state = foresight.with_files(outlook.state, plan)
+        return plan
+
+    def run(self, session: Session, consent: Consent) -> Plan:
+        if not session.certs.prepare_leaves(self.due).unsaved_changes:
+            return Plan("")
+        return rotate.rotate(session, consent, self.due)
+
+
+@dataclass(frozen=True)
+class Upgrade:
+    request: upgrade.UpgradeRequest
+
+    def forecast(self, outlook: Outlook) -> Plan:
+        change = ReleaseChange(outlook.cluster, outlook.generation)
+        plan = upgrade.forecast(
+            outlook.session, outlook.consent, change, self.request, outlook.state, outlook.today
+        )
+        outlook.cluster = at_release(outlook.cluster, self.request.target)
+        outlook.state = foresight.at_version(outlook.desired, outlook.state)
+        return plan
+
+    def run(self, session: Session, consent: Consent) -> Plan:
+        return upgrade.upgrade(session, consent, self.request)
+
+
+@dataclass(frozen=True)
+class UninstallClients:
+    names: tuple[str, ...]
+
+    def forecast(self, outlook: Outlook) -> Plan:
+        return uninstall.plan(outlook.session, self.names)
+
+    def run(self, session: Session, consent: Consent) -> Plan:
+        return uninstall.uninstall(session, consent, self.names)
+
+
+@dataclass(frozen=True)
+class Deploy:
+    """All that is left, such as settings, auth and revocations."""
+
+    inventory: ClusterSpec
+
+    def forecast(self, outlook: Outlook) -> Plan:
+        secrets = shared_secrets.needed_names(self.inventory, outlook.generation.leaves)
+        generation = replace(outlook.generation, unsaved_changes=()).with_auth_secrets(*secrets)
+        return deploy.forecast(
+            outlook.session, outlook.consent, DesiredState(self.inventory, generation), outlook.state
+        )
+
+    def run(self, session: Session, consent: Consent) -> Plan:
+        return deploy.deploy(replace(session, cluster=self.inventory), consent)

@@ -1,0 +1,316 @@
+"""`deploy` makes a simulated cluster match the whole inventory, with one question, and never edits that file."""
+
+from __future__ import annotations
+
+import os
+import re
+from dataclasses import dataclass
+from datetime import timedelta
+
+import pytest
+
+from etcdctl_remote.engine.rollout import apply
+from etcdctl_remote.errors import UsageError
+from etcdctl_remote.features.releases import first_backup
+from etcdctl_remote.pki.inspect import Leaf
+from tests.simulation.accounts import accounts_in, keys_in
+from tests.simulation.endings import Change, advice_of_status, deployed_site, node_line
+from tests.simulation.machine import Machine
+from tests.simulation.membership import MembershipWorld
+from tests.simulation.releases import ReleaseWorld
+from tests.simulation.site import SiteWorld, has_timer
+
+OLD = "3.5.37"
+NEW = "3.6.18"
+
+
+@dataclass
+class World(SiteWorld, ReleaseWorld, MembershipWorld):
+    pass
+
+
+@pytest.fixture(autouse=True)
+def backups_work(monkeypatch):
+    """Simulated hosts have no database to save. `tests/matrix/team/test_ci_job.py` takes a real backup."""
+    monkeypatch.setattr(first_backup, "_save", lambda *_, with_pki: ())
+
+
+@pytest.fixture
+def site(tmp_path, monkeypatch):
+    """Three members of the old version, with clients, auth and a timer. The host n4 is blank."""
+    return deployed_site(World, tmp_path, monkeypatch, version=OLD)
+
+
+def add(site, *names):
+    for name in names:
+        site.world.machines.setdefault(name, Machine(name, f"https://10.0.0.{name[1:]}:2380"))
+        site.edit("nodes:\n", f"nodes:\n{node_line(name)}")
+
+
+def retire(site, *names):
+    for name in names:
+        site.edit(node_line(name), f"  {name}: {{address: 10.0.0.{name[1:]}, remove: true}}\n")
+
+
+def change_everything(site):
+    add(site, "n4")
+    retire(site, "n3")
+    site.edit(OLD, NEW)
+    site.edit("nodes:\n", "settings: {log-level: warn}\nnodes:\n")
+
+
+def deploy(site, flags="-y"):
+    """Run `plan` and `deploy` as a CI job does. Return the plan, and the titles of the steps that ran."""
+    inventory = (site.folder / "inventory.yaml").read_bytes()
+    planned = site.run_as_script("plan")
+    assert planned.code == 5, site.transcript[-1]
+    title = planned.out.splitlines()[0]
+    before = len(site.world.done)
+    answer = site.run_as_script(f"deploy {flags}")
+    assert answer.code == 0, site.transcript[-1]
+    assert (answer.err.count(f"{title}\n"), answer.err.count("\n\n1. ")) == (1, 1), "one plan, one question"
+    assert "unfinished" not in answer.err
+    done = [f"{host}: {title}" for host, title in site.world.done[before:]]
+    site.must("plan")
+    assert (site.folder / "inventory.yaml").read_bytes() == inventory
+    assert all("first" in keys_in(member.log) for member in site.world.members())
+    return planned.out, done
+
+
+def refusal(site, line="deploy -y", code=4):
+    before = list(site.world.done)
+    answer = site.run_as_script(line)
+    assert answer.code == code, site.transcript[-1]
+    assert [step for step in site.world.done[len(before) :] if "accepts its settings" not in step[1]] == []
+    return re.sub(r" -i [^`]+", "", answer.err)
+
+
+def versions(site):
+    return {name: host.endpoint.version for name, host in site.world.observe().serving.items()}
+
+
+def place(done, words):
+    return next(index for index, step in enumerate(done) if words in step)
+
+
+def make_due(monkeypatch):
+    """Count the certificates that exist now as due."""
+    monkeypatch.setattr(
+        Leaf, "last_third", property(lambda leaf: timedelta(days=400 if lasts_a_year(leaf) else 1))
+    )
+
+
+def lasts_a_year(leaf):
+    return leaf.not_after - leaf.not_before < timedelta(days=400)
+
+
+def test_one_deploy_joins_removes_and_upgrades(site):
+    change_everything(site)
+    plan, done = deploy(site)
+    assert plan.splitlines()[0] == f"deploy demo: 1 new node, 1 node to remove, etcd {OLD} → {NEW}, 1 setting"
+    assert versions(site) == dict.fromkeys(["n1", "n2", "n4"], NEW)
+    assert place(done, "promote") < place(done, "remove n3 ") < place(done, "restart etcd")
+    assert sorted(step for step in done if "restart etcd" in step) == [
+        f"n{n}: restart etcd" for n in (1, 2, 4)
+    ]
+    removed = site.world.machines["n3"]
+    assert (removed.unit, removed.log, has_timer(removed)) == ("", None, False)
+    assert has_timer(site.world.machines["n4"])
+    assert "10.0.0.3" not in site.world.clients["db1"].files("loaded")["endpoints"].data.decode()
+    assert "odd number" not in plan, "four voters are only a passing state"
+
+
+def test_a_dead_member_leaves_before_the_new_one_joins_and_is_ignored_afterwards(site):
+    site.world.take_away("n3")
+    change_everything(site)
+    _, done = deploy(site, "--confirm demo")
+    assert place(done, "remove n3 ") < place(done, "learner")
+    assert versions(site) == dict.fromkeys(["n1", "n2", "n4"], NEW)
+    assert "leaving host" not in site.must("restart").err  # which would refuse an absent member
+    site.edit("  n3: {address: 10.0.0.3, remove: true}\n", "")
+    assert "warning" not in site.must("plan").err
+
+
+def test_the_whole_cluster_moves_to_other_hosts(site):
+    add(site, "n4", "n5", "n6")
+    retire(site, "n1", "n2", "n3")
+    assert "billing knows no endpoint that stays" in refusal(site)
+    site.edit("billing: {", "billing: {reload: systemctl reload billing, ")
+    _, done = deploy(site)
+    assert site.world.listed() == {"n4", "n5", "n6"}
+    assert place(done, "reload billing") < place(done, "remove n3 ")
+
+
+def test_a_single_member_moves_to_another_host_and_its_clients_follow_first(tmp_path, monkeypatch):
+    site = deployed_site(World, tmp_path, monkeypatch, size=1)
+    add(site, "n2")
+    retire(site, "n1")
+    site.edit("billing: {", "billing: {reload: systemctl reload billing, ")
+    _, done = deploy(site, "--confirm demo")
+    assert place(done, "reload patroni") < place(done, "remove n1 ")
+
+
+def test_one_member_grows_to_three_before_it_restarts(tmp_path, monkeypatch):
+    site = deployed_site(World, tmp_path, monkeypatch, size=1, version=OLD)
+    add(site, "n2", "n3")
+    site.edit(OLD, NEW)
+    deploy(site)  # `-y` would not accept an outage
+    assert versions(site) == dict.fromkeys(["n1", "n2", "n3"], NEW)
+
+
+def test_the_risk_of_a_later_removal_is_shown_before_the_first(tmp_path, monkeypatch):
+    site = deployed_site(World, tmp_path, monkeypatch, size=4)
+    retire(site, "n3", "n4")
+    assert "--confirm demo" in refusal(site, code=2)
+    deploy(site, "--confirm demo")
+    assert site.world.listed() == {"n1", "n2"}
+
+
+def test_an_intermediate_version_is_not_written_into_the_inventory(tmp_path, monkeypatch):
+    site = deployed_site(World, tmp_path, monkeypatch, version="3.5.21")
+    site.edit("3.5.21", NEW)
+    _, done = deploy(site)
+    assert done.count("n1: restart etcd") == 2
+
+
+def test_auth_is_turned_on_after_the_upgrade(tmp_path, monkeypatch):
+    site = deployed_site(World, tmp_path, monkeypatch, version=OLD, with_auth=False)
+    change_everything(site)
+    site.edit("auth: false", "auth: true\npki: {names: [etcd.example.org]}")
+    deploy(site)
+    assert accounts_in(site.world.acknowledged).enabled
+
+
+def test_other_tasks_treat_a_marked_node_as_a_member_until_it_is_removed(site):
+    retire(site, "n3")
+    site.must("restart")
+    assert ("n3", "restart etcd") in site.world.done
+    assert "n3 has `remove: true`" in advice_of_status(site)[0]
+
+
+def test_remove_node_leaves_a_marked_entry_in_the_inventory(site):
+    retire(site, "n3")
+    site.must("remove-node --name n3")
+    assert "remove: true" in (site.folder / "inventory.yaml").read_text()
+    site.must("plan")
+
+
+def test_a_marked_client_loses_its_files_its_user_and_its_certificate(site):
+    site.edit("billing: {", "billing: {remove: true, ")
+    plan, _ = deploy(site)
+    assert plan.splitlines()[0] == "deploy demo: 1 client to remove"
+    assert site.world.clients["app1"].sets == {}
+    assert "billing" not in accounts_in(site.world.acknowledged).users
+    site.world.take_away("app1")
+    assert "billing" not in site.must("deploy").err
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "advice"),
+    [
+        (OLD, "3.5.33", "`downgrade --to 3.5.33`"),
+        (node_line("n3"), "", "`remove: true`"),
+        (node_line("n3"), "  n3: 10.0.0.9\n", "`readdress`"),
+        ("nodes:", "ports: {client: 4001}\nnodes:", "make one of these changes"),
+    ],
+)
+def test_a_new_node_does_not_join_with_an_inventory_that_is_refused(site, old, new, advice):
+    add(site, "n4")
+    site.edit(old, new)
+    assert advice in refusal(site)
+
+
+def test_a_version_that_cannot_be_had_is_refused_before_a_node_joins(site, monkeypatch):
+    acquire = apply.acquire_for_hosts
+
+    def only_the_old(release, version, *rest):
+        if str(version) != OLD:
+            raise UsageError(f"etcd {version} does not exist")
+        return acquire(release, version, *rest)
+
+    monkeypatch.setattr(apply, "acquire_for_hosts", only_the_old)
+    change_everything(site)
+    assert "does not exist" in refusal(site, code=2)
+
+
+def test_a_stopped_member_is_refused_before_a_marked_one_leaves_for_an_upgrade(tmp_path, monkeypatch):
+    site = deployed_site(World, tmp_path, monkeypatch, size=5, version=OLD)
+    site.world.stop("n1")
+    retire(site, "n5")
+    site.edit(OLD, NEW)
+    assert "`start`" in refusal(site)
+
+
+@pytest.mark.parametrize(
+    ("command", "moment"),
+    [("remove-node --name n3", "after n1: remove n3"), ("downgrade --to 3.5", "after n3: restart etcd")],
+)
+def test_deploy_does_not_undo_the_unfinished_work_of_another_task(tmp_path, monkeypatch, command, moment):
+    site = deployed_site(World, tmp_path, monkeypatch)
+    site.return_to(next(point for point in site.kill_points(command) if moment in point.title))
+    refusal(site)
+
+
+def test_due_certificates_are_renewed_without_a_restart(site, monkeypatch):
+    make_due(monkeypatch)
+    site.edit("nodes:", "pki: {leaf_days: 730}\nnodes:")
+    before = site.world.clients["app1"].files("current")["client.crt"]
+    plan, done = deploy(site)
+    assert plan.splitlines()[0] == "deploy demo: 9 certificates due"
+    assert not any("restart etcd" in step for step in done)
+    assert site.world.clients["app1"].files("current")["client.crt"] != before
+    assert "no node's certificate is due" in site.must("rotate-certs").err
+
+
+def test_due_certificates_are_counted_beside_an_upgrade(site, monkeypatch):
+    make_due(monkeypatch)
+    site.edit("nodes:", "pki: {leaf_days: 730}\nnodes:")
+    site.edit(OLD, NEW)
+    plan, _ = deploy(site)
+    assert plan.splitlines()[0] == f"deploy demo: etcd {OLD} → {NEW}, 9 certificates due"
+
+
+@pytest.mark.parametrize("obstacle", ["key", "read-only"])
+def test_a_computer_that_cannot_sign_warns_and_does_the_rest(site, monkeypatch, obstacle):
+    make_due(monkeypatch)
+    if obstacle == "key":
+        for key in site.folder.glob("certs/demo/ca/*/*.key"):
+            key.unlink()
+    else:  # root can write anywhere
+        monkeypatch.setattr(os, "access", lambda path, mode: mode != os.W_OK)
+    site.edit(OLD, NEW)
+    plan, _ = deploy(site)
+    assert "11 certificates due, and not renewed" in plan
+    assert set(versions(site).values()) == {NEW}
+
+
+def kill_everywhere(site, every):
+    change_everything(site)
+    change = Change(site, "deploy")
+    finished = change.outcomes[-1]
+    for moment in change.kill_points[::every]:
+        site.return_to(moment)
+        site.world.write("second")
+        answer = site.run_as_script("deploy --confirm demo")
+        assert answer.code == 0, f"killed {moment.title}\n{site.transcript[-1]}"
+        assert not re.search("REVERTS|unfinished", answer.err), site.transcript[-1]
+        assert site.run("plan").code == 0, f"killed {moment.title}\n{site.transcript[-1]}"
+        data = {name: (*keys, "second") for name, keys in finished["data"].items()}
+        assert change.outcome() == finished | {"data": data}, moment.title
+
+
+@pytest.mark.slow
+def test_deploy_continues_after_a_kill(site):
+    kill_everywhere(site, every=7)
+
+
+@pytest.mark.long
+def test_deploy_continues_after_a_kill_at_every_step(site):
+    kill_everywhere(site, every=1)
+
+
+@pytest.mark.long
+def test_every_advised_command_leads_to_the_end_of_a_killed_deploy(site):
+    change_everything(site)
+    change = Change(site, "deploy")
+    change.assert_ends_well(change.kill_points)
