@@ -110,3 +110,16 @@ def test_report_without_observations_is_all_zeros(tally: Tally) -> None:
     assert report.leader_changes == 0
     assert report.longest_gap == 0.0
     assert report.why == "why"
+
+
+def test_a_lost_write_of_an_earlier_plan_counts_for_the_whole_run():
+    earlier = CanaryReport(acknowledged=5, lost=1, longest_gap=2.0, stops={"n1": 1.5})
+    unchecked = CanaryReport(acknowledged=7, why="no member answered", stops={"n1": 0.5, "n4": 0.2})
+    both = earlier.then(unchecked)
+    assert (both.acknowledged, both.lost, both.longest_gap, both.stops) == (
+        12,
+        1,
+        2.0,
+        {"n1": 1.5, "n4": 0.2},
+    )
+    assert CanaryReport(lost=0).then(unchecked).lost is None

@@ -314,3 +314,18 @@ def test_every_advised_command_leads_to_the_end_of_a_killed_deploy(site):
     change_everything(site)
     change = Change(site, "deploy")
     change.assert_ends_well(change.kill_points)
+
+
+def test_a_phase_that_needs_more_than_was_confirmed_is_not_run_by_a_script(site, monkeypatch):
+    monkeypatch.setattr(first_backup, "_save", lambda *_, with_pki: ["the disk is full"])
+    change_everything(site)
+    answer = site.run_as_script("deploy -y")
+    assert answer.code == 1
+    assert "these are done: add n4 to demo; remove n3 from demo" in answer.err
+    assert "add-node" not in answer.err.partition("error:")[2], "only `deploy` is left to run"
+    assert set(versions(site).values()) == {OLD}
+
+
+def test_an_inventory_needs_a_node_that_stays(site):
+    retire(site, "n1", "n2", "n3")
+    assert "every node has `remove: true`" in refusal(site, code=2)

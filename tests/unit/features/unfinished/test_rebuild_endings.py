@@ -19,6 +19,7 @@ from etcdctl_remote.console.terminal.ask import TerminalAsker
 from etcdctl_remote.desired.host.identity import cluster_id, member_id
 from etcdctl_remote.features.backups.fetch import FetchedBackup
 from etcdctl_remote.features.clients.deliver import GRANT, UNREAD_USERS
+from etcdctl_remote.features.recovery import other_members
 from etcdctl_remote.features.recovery import restore as restore_module
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.tasks import recovery
@@ -363,3 +364,16 @@ def test_script_does_not_turn_auth_off_with_an_older_backup(terminal):
     terminal.edit("clients:\n", "auth: true\nclients:\n")
     assert terminal.run_as_script(restore).code == 0, terminal.transcript[-1]
     assert accounts_in(terminal.world.acknowledged).enabled
+
+
+@pytest.mark.parametrize("command", ["restore --from old-passwords", "recover"])
+def test_a_rebuild_leaves_out_a_marked_node_and_later_tasks_ignore_it(terminal, command, monkeypatch):
+    monkeypatch.setattr(other_members, "request_peer_url", lambda *_: (None, ""))  # n3 does not answer
+    terminal.world.take_away("n3")
+    terminal.world.stop("n1")
+    terminal.world.machines["n1"].log = None
+    terminal.edit("n3: 10.0.0.3", "n3: {address: 10.0.0.3, remove: true}")
+    terminal.must(command)
+    assert terminal.world.observe().serving.keys() == {"n1", "n2"}
+    assert "n3" not in terminal.must("plan").out
+    assert "keys-still-work" in terminal.must("status -o json").out
