@@ -8,6 +8,7 @@ from pathlib import Path
 
 from etcdctl_remote.console.run import plans
 from etcdctl_remote.console.run.copies import copies_table
+from etcdctl_remote.console.terminal.commands import Commands
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
@@ -32,6 +33,8 @@ from etcdctl_remote.features.diagnose import views as diagnosis
 from etcdctl_remote.features.diagnose.diagnose import Findings
 from etcdctl_remote.features.diagnose.evidence import Evidence
 from etcdctl_remote.features.diagnose.timeline import Moment
+from etcdctl_remote.features.maintain.maintain import Report
+from etcdctl_remote.features.maintain.views.report import report_text
 from etcdctl_remote.features.members import views as members
 from etcdctl_remote.features.members.members import MemberRow, Members
 from etcdctl_remote.features.releases import views as versions
@@ -267,6 +270,13 @@ def _backups(sample):
     backup = sample.backup
     timer = Schedule(sample.nodes)
     yield "backup.list", backup_list.BackupsView(_listings(sample)), [backup.name]
+
+    found = seen_findings(Layer.WARNING, [Coded("backup-late", "there is no drilled backup: run `backup`")])
+    yield (
+        "maintain",
+        report_text(Report(sample.cluster, dry_run=False, findings=found), Commands()),
+        ["backup"],
+    )
 
     verified = Verification((VerifyResult(backup, sample.store),))
     yield "backup.verify", backup_results.verified_table(verified), [backup.name, sample.store]

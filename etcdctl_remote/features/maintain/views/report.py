@@ -14,10 +14,10 @@ from ..maintain import Report
 
 def report_text(report: Report, commands: Commands) -> Table:
     lines = [Cell(f"{report.cluster}: {line}") for line in _planned_work(report)] if report.dry_run else []
-    if not report.findings:
-        return Table(headings=(), rows=(), before=tuple(lines))
-    lines.append(Cell(f"{report.cluster} needs attention", "red"))
-    blocks = replace(_blocks(report), commands=commands)
+    blocks = None
+    if report.findings:
+        lines.append(Cell(f"{report.cluster} needs attention", "red"))
+        blocks = replace(_blocks(report), commands=commands)
     return Table(headings=(), rows=(), before=tuple(lines), followed_by=blocks)
 
 
