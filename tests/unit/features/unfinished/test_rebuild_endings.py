@@ -372,6 +372,7 @@ def test_a_rebuild_leaves_out_a_marked_node_and_later_tasks_ignore_it(terminal, 
     terminal.world.take_away("n3")
     terminal.world.stop("n1")
     terminal.world.machines["n1"].log = None
+    del terminal.world.machines["n3"]
     terminal.edit("n3: 10.0.0.3", "n3: {address: 10.0.0.3, remove: true}")
     terminal.must(command)
     assert terminal.world.observe().serving.keys() == {"n1", "n2"}
