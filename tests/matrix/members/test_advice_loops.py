@@ -77,7 +77,7 @@ def test_advice_recovers_from_a_lost_certificate_store(lab: Lab, release: Releas
         "rotate-certs --ca",
         "rotate-certs --ca",
     ]
-    drive.must(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name)
+    drive.must(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name, "--allow", "locks-out")
     drive.assert_converged(lab)
     assert_data_kept(*lab.nodes[:3])
 
