@@ -88,7 +88,8 @@ class Life:
 
     @property
     def members(self):
-        return [self.here.node(name) for name in sorted(self.inventory["nodes"])]
+        nodes = self.inventory["nodes"]
+        return [self.here.node(name) for name in sorted(nodes) if not _is_marked(nodes[name])]
 
     @property
     def attached(self):
@@ -319,6 +320,10 @@ def with_printed_flags(line, done):
     """Add the flags that a run without a terminal has named in place of its question, and that the line lacks."""
     flags = re.split(r" (?=--)", " ".join(follow_advice.confirming_flags(done)))
     return " ".join([line, *(flag for flag in flags if flag not in line)])
+
+
+def _is_marked(node_entry):
+    return isinstance(node_entry, dict) and node_entry.get("remove", False)
 
 
 def _needs_newer_store(done):

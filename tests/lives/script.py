@@ -65,16 +65,17 @@ def is_attached(seed):
 def script_for_seed(seed, length):
     """Return the script of a seed."""
     covered = set()
+    in_a_row = set()
     for earlier in range(seed - seed % SERIES, seed):
         if is_attached(earlier) == is_attached(seed):
-            _choose(earlier, length, covered)
-    return _choose(seed, length, covered)
+            _choose(earlier, length, covered, in_a_row)
+    return _choose(seed, length, covered, in_a_row)
 
 
-def _choose(seed, length, covered):
-    """Build a script, and add its pairs to `covered`.
+def _choose(seed, length, covered, in_a_row):
+    """Build a script, and add its pairs to `covered`. Those with no step between them also go into `in_a_row`.
 
-    Each step is the one with the most new pairs, and then the rarest so far.
+    Each step is one that has not yet followed the last, then the one with the most new pairs, and then the rarest.
     """
     random = Random(seed)  # noqa: S311 - no secret
     birth = Birth.at_random(random, attached=is_attached(seed), replaces=seed % 2 == 1)
@@ -88,7 +89,14 @@ def _choose(seed, length, covered):
     def rank(name):
         # Each step has its own random rank, so adding a kind of step leaves most short scripts as they are.
         tiebreaker = sha256(f"{seed} {len(names)} {name}".encode()).digest()
-        return len(pairs(name) - covered), -names.count(name), name not in used_steps, tiebreaker
+        follows_first_time = ([birth.origin, *names][-1], name) not in in_a_row
+        return (
+            follows_first_time,
+            len(pairs(name) - covered),
+            -names.count(name),
+            name not in used_steps,
+            tiebreaker,
+        )
 
     finish_at = None
     for index in range(length):
@@ -97,6 +105,7 @@ def _choose(seed, length, covered):
         if STEPS[best].opens:
             finish_at = min(index + 1 + random.choice(OPEN_FOR), length - 1)
         covered |= pairs(best)
+        in_a_row.add(([birth.origin, *names][-1], best))
         names.append(best)
         facts = STEPS[best].after(facts)
     return Script(birth, tuple(Event(name, random.choice("ab"), random.randrange(10)) for name in names))

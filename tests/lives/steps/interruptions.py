@@ -14,7 +14,7 @@ from .registry import STEPS, Step, step
 from .tasks import add_spare, replace_ca
 
 
-def _kill(life, number, line):
+def kill(life, number, line):
     """Kill a task after so many steps, if it has that many. Return whether it was killed."""
     done = life.attempt(line, (*killing.PROGRAM_KILLED_AT, "any", str(number), "after"))
     assert done.code in (0, killing.KILLED), done
@@ -24,7 +24,7 @@ def _kill(life, number, line):
 @step("deploy", needs="!open")
 def killed_deploy(life, number):
     life.edit(settings={"snapshot-count": 5000 + number})
-    _kill(life, number, "deploy")
+    kill(life, number, "deploy")
     life.run("deploy")
 
 
@@ -78,7 +78,7 @@ for _old, _new, _version in (("3.4", "3.5", "3.5.37"), ("3.5", "3.6", "3.6.18"),
 def _kill_restore(life, number, line, keys):
     _open(life, changes.RESTORE, line, is_due=partial(changes.release_is_left, life))
     kill_point = number * len(life.members) * 2 // 3  # more members mean more steps
-    if _kill(life, kill_point, line):
+    if kill(life, kill_point, line):
         life.model.swapped_in = dict(keys)
 
 
@@ -103,7 +103,7 @@ def killed_replacement(life, number):
         return changes.member_change_is_noted(life) or changes.release_is_left(life)
 
     _open(life, changes.MEMBER_CHANGE, line, is_due)
-    _kill(life, number, line)
+    kill(life, number, line)
 
 
 @step("add-node", needs="!four !open", gives="four open resizing")
@@ -112,12 +112,12 @@ def killed_addition(life, number):
 
     def complete():
         """Add the node, even if the advice after a mishap cancelled the addition. Later steps need four members."""
-        spare = name if name in life.inventory["nodes"] else add_spare(life)
+        spare = name if life.here.node(name) in life.members else add_spare(life)
         life.run(f"add-node --name {spare}")
 
     life.change = changes.MEMBER_CHANGE
     life.complete = complete
-    _kill(life, number, f"add-node --name {name}")
+    kill(life, number, f"add-node --name {name}")
 
 
 @step("remove-node", needs="four !open", gives="!four open resizing")
@@ -125,7 +125,7 @@ def killed_removal(life, number):
     node = life.member(number)
     line = f"remove-node --name {node.name}"
     _open(life, changes.MEMBER_CHANGE, line, is_due=lambda: node in life.members)
-    _kill(life, number // 2, line)
+    kill(life, number // 2, line)
 
 
 def _open_ca_replacement(life):
@@ -147,4 +147,4 @@ def paused_ca_replacement(life, number):
 @step("rotate-certs", needs="!open", gives="open")
 def killed_ca_replacement(life, number):
     _open_ca_replacement(life)
-    _kill(life, 3 * number, f"rotate-certs --ca {life.confirm}")
+    kill(life, 3 * number, f"rotate-certs --ca {life.confirm}")

@@ -5,12 +5,16 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pyrage
 
 from tests.cluster import secrets
 
 from .. import access
-from .registry import step
+from .interruptions import kill
+from .registry import STEPS, Step, step
+from .tasks import add_spare
 
 
 def _deploy(life, **sections):
@@ -69,6 +73,35 @@ def user_etcd(life, number):
 def tls_on(life, number):
     _deploy(life, tls={"peers": "on", "clients": "both"})
     _deploy(life, tls={"clients": "on"})
+
+
+@step("deploy", needs="!four !open")
+def swap_node(life, number, **sections):
+    """Add the spare host and mark a member for removal, in one `deploy`. From the number 5 on, a first run is killed.
+
+    With an even number the marked entry stays in the inventory, where all later steps must ignore it.
+    """
+    old = life.member(number).name
+    entry = life.inventory["nodes"][old]
+    keys = entry if isinstance(entry, dict) else {"address": entry}
+    add_spare(life)
+    life.edit(nodes={old: keys | {"remove": True}}, **sections)
+    inventory = life.here.inventory.read_bytes()
+    if number >= 5:
+        kill(life, 8 * (number - 4), "deploy")
+    life.run("deploy")
+    assert life.here.inventory.read_bytes() == inventory
+    if number % 2:
+        life.edit(nodes={old: None})
+
+
+for _old, _new, _version in (("3.5", "3.6", "3.6.18"), ("3.6", "3.7", "3.7.5")):
+    STEPS[f"swap-and-upgrade-{_new}"] = Step(
+        partial(swap_node, version=_version),
+        tasks=["deploy"],
+        needs=[_old, "!four", "!open"],
+        gives=[f"!{_old}", _new],
+    )
 
 
 @step("certs.init", needs="!encrypted-ca", gives="encrypted-ca")

@@ -1,7 +1,7 @@
-"""One short life of a cluster with auth, clients, a schedule and two operators: see `tests/lives/`.
+"""Short lives of a cluster with auth, clients, a schedule and two operators: see `tests/lives/`.
 
-A life is a sequence of tasks and accidents on one cluster, with checks after each step. Here operator a replaces the CAs,
-and operator b restores a backup.
+A life is a sequence of tasks and accidents on one cluster, with checks after each step. In the first, operator a replaces
+the CAs, and operator b restores a backup.
 """
 
 from __future__ import annotations
@@ -19,3 +19,7 @@ LIFE = "deployed,3.6.18,auth,clients,schedule,encrypted,shared replace-ca:a:6 re
 
 def test_a_backup_from_before_new_cas_is_restored(request):
     live(request, Script.parse(LIFE))
+
+
+def test_a_killed_deploy_of_members_and_version_is_continued(request):
+    live(request, Script.parse("deployed,3.5.37,auth,clients,schedule,shared swap-and-upgrade-3.6:b:6"))
