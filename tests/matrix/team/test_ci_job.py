@@ -1,0 +1,330 @@
+"""A CI job drives one cluster through eight commits of its inventory, while applications write.
+
+Each job has a new checkout, without a certificate store, a journal or a terminal, and runs only `plan` and `deploy`:
+see `tests/cluster/ci_job.py`. The lab has five hosts. n3 is a member all the time, and also the host of the client.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
+
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.pki.renewal import with_signed_leaves
+from etcdctl_remote.pki.store import Store
+from tests import exit_codes
+from tests.cluster import clients, declared_clients, drive, folders, invariants, preinstalled
+from tests.cluster.ci_job import Repository
+from tests.cluster.client_access import members_accept
+from tests.lab import faults
+
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
+
+OLD = "3.5.37"
+NEW = "3.6.18"
+TIMER = "systemctl is-active etcd-backup.timer || :"
+INSTALLED = """ls -d /etc/systemd/system/etcd* /etc/systemd/system/*/etcd* /var/lib/etcd/member 2>/dev/null
+find /etc/etcd* -name '*.key' 2>/dev/null; pgrep -x etcd; :"""
+"""Lists a node's units, data, keys and process."""
+
+SUMMARIES = {
+    2: "1 setting",
+    4: f"1 new node, 1 node to remove, etcd {OLD} → {NEW}",
+    5: "1 new node, 1 node to remove",
+    6: "1 client to remove",
+    7: "9 certificates due",
+}
+"""What the title of each commit's plan says after the cluster's name."""
+ONE_DOWN = "note: while one member is unavailable, the others must keep running"
+LEARNER = "note: a learner does not vote until it is promoted"
+SCHEDULE_FOLLOWS = "note: at the end, the backup schedule is updated where needed"
+CLIENTS_FOLLOW = ("note: app gets the new endpoints", "note: at the end, any client whose files or user")
+RIGHT_REMARKS = {
+    1: ("note: at the end, the hosts schedule backups: one every 1d; each node keeps 14,",),
+    2: (ONE_DOWN, SCHEDULE_FOLLOWS),
+    3: (
+        "note: certificate for the client app (new)",
+        "note: app gets its first files",
+        "note: at the end, the hosts schedule backups: one every 12h; each node keeps 3,",
+    ),
+    4: (
+        LEARNER,
+        "note: the certificates of n1 (",
+        f"note: known issue in etcd {NEW}",
+        "note: first, a backup is taken",
+        "note: the leader restarts last",
+        "note: a client is also updated and reloaded before its last endpoint goes",
+        *CLIENTS_FOLLOW,
+        ONE_DOWN,
+        SCHEDULE_FOLLOWS,
+    ),
+    5: (
+        "note: n4 is unreachable, so its etcd and its data stay on the host",
+        "note: the certificates of n4 (",
+        LEARNER,
+        *CLIENTS_FOLLOW,
+        SCHEDULE_FOLLOWS,
+    ),
+    6: ("warning: the client app is revoked for good", ONE_DOWN, SCHEDULE_FOLLOWS),
+    7: (SCHEDULE_FOLLOWS,),
+    8: ("note: the backup timer is removed; its backups stay",),
+}
+"""For each commit, the beginning of each warning and note that it deserves. Any other is false."""
+
+
+def test_eight_commits_need_only_plan_and_deploy(lab_factory, release, programs, tmp_path):
+    lab = lab_factory(nodes=5, version=OLD)
+    preinstalled.preinstall(lab, NEW, release(NEW))
+    drive.shorten_connect_timeout(lab)
+    repository = Repository.create(lab, tmp_path)
+
+    runs = [found_cluster(repository)]
+    writer = tmp_path / "writer"
+    clients.equip(with_store(repository), writer, node="n3")
+    with clients.writing_patiently(lab, writer, pause=0.25) as writes:
+        runs += [
+            change_setting(repository),
+            add_client_and_change_schedule(repository),
+            upgrade_add_and_remove(repository),
+            replace_dead_host(repository),
+            remove_client(repository, programs(NEW)),
+            delete_marked_entries_and_renew(repository),
+            end_schedule(repository),
+        ]
+    invariants.assert_nothing_lost(members(repository), writes)
+    invariants.assert_consistent(members(repository).nodes)
+    assert not (wrong := dict(wrong_remarks(runs))), str(wrong)
+    assert {number: runs[number - 1].title.partition(": ")[2] for number in SUMMARIES} == SUMMARIES
+    refuse_earlier_commits(repository)
+
+
+def found_cluster(repository):
+    nodes = repository.inventory["nodes"]
+    del nodes["n4"], nodes["n5"]
+    repository.inventory["backup"] = {"schedule": "1d"}
+    repository.commit()
+    run = repository.run_job()
+    assert_members(repository, OLD, "n1", "n2", "n3")
+    assert_schedule(repository, hours=24, keep=14)
+    return run
+
+
+def change_setting(repository):
+    repository.inventory["settings"] = {"snapshot-count": 5000}
+    repository.commit()
+    run = repository.run_job()
+    assert_setting(repository)
+    return run
+
+
+def add_client_and_change_schedule(repository):
+    repository.inventory["clients"] = {"app": {"hosts": ["n3"], "reload": "true"}}
+    repository.inventory["backup"]["schedule"] = {"every": "12h", "keep": 3}
+    repository.commit()
+    pids = drive.pids(members(repository))
+    run = repository.run_job()
+    assert drive.pids(members(repository)) == pids
+    assert_client_works(repository)
+    assert_schedule(repository, hours=12, keep=3)
+    return run
+
+
+def upgrade_add_and_remove(repository):
+    repository.inventory["version"] = NEW
+    add_node(repository, "n4")
+    mark_node(repository, "n1")
+    repository.commit()
+    run = repository.run_job()
+    assert_members(repository, NEW, "n2", "n3", "n4")
+    assert_setting(repository)
+    assert_client_works(repository)
+    assert_schedule(repository, hours=12, keep=3)
+
+    n1 = repository.lab.node("n1")
+    assert execute(n1, INSTALLED) == ""
+    assert execute(n1, TIMER).strip() == "inactive"
+    moved_aside = execute(n1, "ls /var/lib/etcd.*/member/snap/db")
+    assert re.fullmatch(r"/var/lib/etcd\.\d{8}T\d{6}/member/snap/db\n", moved_aside)
+    return run
+
+
+def replace_dead_host(repository):
+    faults.power_off(repository.lab.node("n4"))
+    mark_node(repository, "n4")
+    add_node(repository, "n5")
+    repository.commit()
+    run = repository.run_job()
+    assert_members(repository, NEW, "n2", "n3", "n5")
+    assert_client_works(repository)
+    assert_schedule(repository, hours=12, keep=3)
+    return run
+
+
+def remove_client(repository, programs):
+    lab = repository.lab
+    n3 = lab.node("n3")
+    copies = repository.place / "app"
+    copies.mkdir()
+    for name in ("ca.crt", "client.crt", "client.key"):
+        (copies / name).write_text(declared_clients.read(lab, n3, "app", name), "utf-8")
+    credentials = f"--cacert={copies}/ca.crt --cert={copies}/client.crt --key={copies}/client.key"
+    read_key = f"etcdctl --endpoints= {credentials} get probe"
+    assert members_accept(members(repository), programs, read_key) == {True}
+
+    repository.inventory["clients"]["app"]["remove"] = True
+    repository.commit()
+    run = repository.run_job()
+    assert members_accept(members(repository), programs, read_key) == {False}
+    assert execute(n3, 'find /etc/etcd-clients -path "*/$1*" 2>/dev/null; :', "app") == ""
+    return run
+
+
+def delete_marked_entries_and_renew(repository):
+    """Deleting the entries is no change. Then months pass, and the job runs again for the same commit."""
+    nodes = repository.inventory["nodes"]
+    del nodes["n1"], nodes["n4"], repository.inventory["clients"]
+    repository.commit()
+    repository.assert_applied()
+
+    age_certificates(repository)
+    assert max(days_left(repository)) < 65
+    pids = drive.pids(members(repository))
+    run = repository.run_job()
+    assert min(days_left(repository)) > 360
+    assert drive.pids(members(repository)) == pids
+    return run
+
+
+def end_schedule(repository):
+    repository.inventory["backup"]["schedule"] = False
+    repository.commit()
+    run = repository.run_job()
+    assert {execute(node, TIMER).strip() for node in members(repository).nodes} == {"inactive"}
+    return run
+
+
+def refuse_earlier_commits(repository):
+    """Somebody runs old jobs again. Commit 3 has the old version and n1, commit 4 the dead n4, and commit 5 the client."""
+    with drive.assert_untouched(members(repository), but="/var/lib/etcd/member"):
+        for words in (["plan"], ["deploy", "-y"]):
+            error = folders.assert_refused(repository.checkout(3), "inventory-outdated", *words)
+            assert "downgrade" not in str(error)
+        drive.assert_fails(
+            repository.checkout(4), exit_codes.UNREACHABLE, "n4 is not a member", "an old copy"
+        )
+        refused = drive.assert_fails(repository.checkout(5), exit_codes.REFUSED, "--allow reverts-access")
+        drive.assert_line(refused, "REVERTS", "`clients.app` was removed")
+    assert execute(repository.lab.node("n1"), INSTALLED) == ""
+
+
+def wrong_remarks(runs):
+    """Yield each commit's number with its false remarks, and with the right ones that it lacks."""
+    for number, run in enumerate(runs, 1):
+        right = RIGHT_REMARKS[number]
+        false = [remark for remark in run.remarks if not remark.startswith(right)]
+        missing = [text for text in right if not any(remark.startswith(text) for remark in run.remarks)]
+        if false or missing:
+            yield number, {"false": false, "missing": missing}
+
+
+# -- the inventory -------------------------------------------------------------------------
+
+
+def add_node(repository, name):
+    repository.inventory["nodes"][name] = repository.lab.node(name).address
+
+
+def mark_node(repository, name):
+    repository.inventory["nodes"][name] = {"address": repository.lab.node(name).address, "remove": True}
+
+
+def members(repository):
+    """Return the lab with only the nodes that the inventory has, and does not mark."""
+    names = [name for name, entry in repository.inventory["nodes"].items() if isinstance(entry, str)]
+    return replace(repository.lab, nodes=tuple(map(repository.lab.node, names)))
+
+
+# -- the cluster ---------------------------------------------------------------------------
+
+
+def assert_members(repository, version, *names):
+    lab = members(repository)
+    voters = {name: f"https://{lab.node(name).address}:2380" for name in names}
+    assert invariants.member_list(lab.node("n3")) == voters
+    assert invariants.running_releases(lab) == dict.fromkeys(names, version)
+
+
+def assert_setting(repository):
+    for node in members(repository).nodes:
+        assert "--snapshot-count=5000" in execute(node, "pgrep -ax etcd").split(), node.name
+
+
+def assert_client_works(repository):
+    lab = members(repository)
+    n3 = lab.node("n3")
+    endpoints = declared_clients.read(lab, n3, "app", "endpoints").split(",")
+    assert sorted(endpoints) == sorted(f"https://{node.address}:2379" for node in lab.nodes)
+    assert declared_clients.ask(lab, n3, "app", "put", "/app/key", "1") == "OK"
+
+
+def assert_schedule(repository, hours, keep):
+    """Assert that exactly the members take turns, at this interval and with this limit."""
+    lab = members(repository)
+    assert {execute(node, TIMER).strip() for node in lab.nodes} == {"active"}
+    schedule = drive.document(repository.checkout(), "backup.schedule", "--show")["schedule"]
+    assert schedule["nodes"] == [node.name for node in lab.nodes]
+    assert (schedule["every_seconds"], schedule["keep"]) == (hours * 3600, keep)
+
+
+# -- certificates --------------------------------------------------------------------------
+
+
+def with_store(repository):
+    """Return a checkout that has fetched the certificate store."""
+    checkout = repository.checkout()
+    drive.must(checkout, "plan")
+    return checkout
+
+
+def days_left(repository):
+    """List the days until each certificate on the members expires."""
+    nodes = members(repository).nodes
+    pems = (execute(node, 'cat "$1"', f"{drive.PKI}/{leaf}.crt") for node in nodes for leaf in drive.LEAVES)
+    ends = (x509.load_pem_x509_certificate(pem.encode()).not_valid_after_utc for pem in pems)
+    return [(end - datetime.now(UTC)).days for end in ends]
+
+
+def age_certificates(repository):
+    """Give the members and the shared store certificates that are 300 days old, because no clock here can be moved."""
+    checkout = with_store(repository)
+    store = Store.beside(reader.load(checkout.inventory))
+    generation = store.load()
+    aged = {
+        (node, kind): backdated(credential, generation.authorities.signer(kind), timedelta(days=300))
+        for (node, kind), credential in generation.credentials.items()
+    }
+    store.save(replace(with_signed_leaves(generation, aged), unsaved_changes=("300 days have passed",)))
+    drive.must(checkout, "rotate-certs", "--within", "1d", "-y")  # installs them, and renews none
+
+
+def backdated(credential, authority, age):
+    """Sign a certificate again with earlier dates. The program itself dates none before its CA."""
+    leaf = x509.load_pem_x509_certificate(credential.certificate_pem)
+    builder = x509.CertificateBuilder(
+        issuer_name=leaf.issuer,
+        subject_name=leaf.subject,
+        public_key=leaf.public_key(),
+        serial_number=x509.random_serial_number(),
+        not_valid_before=leaf.not_valid_before_utc - age,
+        not_valid_after=leaf.not_valid_after_utc - age,
+        extensions=list(leaf.extensions),
+    )
+    signed = builder.sign(load_pem_private_key(authority.key.reveal, None), hashes.SHA256())
+    return replace(credential, certificate_pem=signed.public_bytes(Encoding.PEM))
