@@ -38,10 +38,11 @@ def test_cluster_grows_and_replaces_two_members_without_lost_writes(
 
 
 def add_two_nodes(lab: Lab) -> None:
-    """Add two nodes. `deploy` adds no member, and names the task that does."""
+    """Add two nodes, the first with the task for that, and the second with `deploy`."""
     drive.list_only_nodes(lab, "n1", "n2", "n3")
-    drive.assert_line(drive.assert_fails(lab, exit_codes.REFUSED), "n2:", "`add-node --name n2`")
-    drive.must(lab, "add-node", "-y")
+    drive.must(lab, "add-node", "--name", "n2", "-y")
+    assert drive.run(lab, "plan").code == exit_codes.CHANGES
+    drive.deploy(lab)
     assert_members(lab, "n1", "n2", "n3")
 
 

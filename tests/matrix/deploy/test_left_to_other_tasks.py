@@ -31,7 +31,7 @@ def assert_refused(lab: Lab, *fragments: str) -> None:
         )
 
 
-def test_deploy_leaves_membership_and_version_changes_to_other_tasks(
+def test_deploy_refuses_what_an_outdated_inventory_looks_like(
     lab3: Lab, release: Callable[[str], Path]
 ) -> None:
     archive = release("3.6.18")
@@ -55,11 +55,13 @@ def test_deploy_leaves_membership_and_version_changes_to_other_tasks(
         server.server_close()
 
     with drive.assert_untouched(lab3, but=DATA):
-        # A new node.
+        # A new node is a change like any other.
         list_only(lab3, "n1", "n2", "n3")
-        assert_refused(lab3, "n3:", "is not in the member list", "add-node")
+        planned = drive.run(lab3, "plan")
+        assert planned.code == exit_codes.CHANGES, planned
+        assert planned.out.startswith(f"deploy {lab3.name}: 1 new node\n"), planned
 
-        # A removed node.
+        # A member that is simply missing.
         list_only(lab3, "n1")
         assert_refused(lab3, "n2:", "is not in the inventory", "remove-node")
 

@@ -126,8 +126,7 @@ def test_cluster_grows_to_five_and_shrinks_to_three_without_lost_writes(
     with clients.writing(lab, tmp_path, retry=True, pause=WRITE_PAUSE) as writes:
         # From one member to three, and then to five.
         write_inventory(lab, "n1", "n2", "n3")
-        drive.assert_line(drive.assert_fails(lab, exit_codes.REFUSED), "n2:", "`add-node --name n2`")
-        drive.must(lab, "add-node", "-y")
+        assert "2 new nodes" in drive.deploy(lab).err
         write_inventory(lab, "n1", "n2", "n3", "n4", "n5")
         drive.must(lab, "add-node", "-y")
         before = drive.pids(lab)
@@ -232,7 +231,10 @@ def test_a_run_that_was_killed_leaves_nothing_half_added(lab: Lab) -> None:
         row["fix"]
         == "n4 is in the member list but never started: run `add-node --name n4` to finish adding it"
     )
-    drive.assert_line(drive.assert_fails(lab, exit_codes.REFUSED), "n4:", "`add-node --name n4`")
+    planned = drive.run(lab, "plan")  # `deploy` would finish it too, and not add n4 a second time
+    assert planned.code == exit_codes.CHANGES, planned
+    assert "promote n4 to a voter" in planned.out, planned
+    assert step not in planned.out, planned
 
     # Kill the next run once the learner is started. The third one finishes.
     done = drive.run(lab, "all", "start etcd", "after", "add-node", "-y", program=PROGRAM_KILLED_AT)

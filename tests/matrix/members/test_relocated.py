@@ -115,7 +115,5 @@ def test_single_member_on_loopback_is_readdressed_and_grown_to_three(lab: Lab) -
     assert command == ("readdress", "-y")
     run_advised(lab, *command, "--confirm", lab.name)
 
-    command = advised_command(lab, "deploy")
-    assert command[0] == "add-node"
-    run_advised(lab, "add-node", "-y")
+    run_advised(lab, "deploy", "-y")
     assert_members(lab, real)
