@@ -45,3 +45,5 @@ def _hints(session: Session, state: ClusterState, silent: list[str]) -> Iterator
                 f"if {name} is lost permanently, run `remove-node --name {name}`, or give it `remove: true` in the "
                 f"inventory. To replace it, add a new node there and run `replace-node --name {name} --with NEW`"
             )
+        elif state.has_quorum:
+            yield f"{name} is not a member. If it was removed, {cluster.source.name} is an old copy: fetch the current one"
