@@ -101,12 +101,17 @@ def _duplicates(nodes: Mapping[str, object]) -> Iterator[InventoryFault]:
     for name, node in nodes.items():
         for kind, value, path in _unique_values(name, node):
             owner = owners.setdefault((kind, value.casefold()), name)
-            if owner != name:
-                yield InventoryFault(
-                    path,
-                    f"{kind} {value} is already used by node `{owner}`; it must be unique",
-                    key=kind == "name",
-                )
+            if owner == name:
+                continue
+            marked = [node for node in (owner, name) if mapping(nodes, node).get("remove")]
+            fix = (
+                f"delete the entry `{marked[0]}` once `deploy` has removed it"
+                if marked
+                else "it must be unique"
+            )
+            yield InventoryFault(
+                path, f"{kind} {value} is already used by node `{owner}`; {fix}", key=kind == "name"
+            )
 
 
 def _unique_values(name: str, node: object) -> Iterator[tuple[str, str, Path]]:

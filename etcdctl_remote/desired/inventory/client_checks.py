@@ -52,7 +52,8 @@ def errors(data: object) -> Iterator[InventoryFault]:
         if client.get("reload") == STATIC_POD and not client.get("ready"):
             yield InventoryFault((*path, "reload"), _NEEDS_READY)
         yield from _destination(path, client)
-    yield from _duplicates(data)
+    yield from _differing_hosts(mapping(data, "clients"))
+    yield from _shared_directories(data)
 
 
 def warnings(data: object) -> Iterator[InventoryFault]:
@@ -88,15 +89,19 @@ def _destination(path: Path, client: Mapping[str, object]) -> Iterator[Inventory
         )
 
 
-def _duplicates(data: object) -> Iterator[InventoryFault]:
-    """Find a host that is described in two ways, and a directory that two clients share."""
+def _differing_hosts(clients: Mapping[str, object]) -> Iterator[InventoryFault]:
+    """Find a host that is described in two ways. A client with `remove: true` counts, because its host is still visited."""
     first_descriptions: dict[str, object] = {}
-    directory_owners: dict[tuple[str, str], str | int] = {}
-    for path, client in _clients(data):
-        for name, host in mapping(client, "hosts").items():
+    for client in clients:
+        for name, host in mapping(mapping(clients, client), "hosts").items():
             if first_descriptions.setdefault(name, host) != host:
                 text = f"another client describes the host {name} differently; write the same for both"
-                yield InventoryFault((*path, "hosts", name), text, key=True)
+                yield InventoryFault(("clients", client, "hosts", name), text, key=True)
+
+
+def _shared_directories(data: object) -> Iterator[InventoryFault]:
+    directory_owners: dict[tuple[str, str], str | int] = {}
+    for path, client in _clients(data):
         directory = client.get("to")
         if not isinstance(directory, str):
             continue

@@ -64,10 +64,19 @@ def _refuse_example(cluster: ClusterSpec) -> None:
 def refuse_unknown(nodes: Collection[str], cluster: ClusterSpec) -> None:
     """Refuse names of nodes that the inventory does not have."""
     names = [node.name for node in cluster.nodes]
+    refuse_retired(set(nodes) - set(names), cluster)
     if unknown := sorted(set(nodes) - set(names)):
         raise errors.UsageError(
             f"--node {', '.join(unknown)}: no such node in the inventory",
             f"choose from: {', '.join(names)}; repeat --node NAME for several nodes",
+        )
+
+
+def refuse_retired(nodes: Collection[str], cluster: ClusterSpec) -> None:
+    if marked := [node.name for node in cluster.retired_nodes if node.name in nodes]:
+        raise errors.UsageError(
+            f"{', '.join(marked)}: has `remove: true` in {cluster.source.name}, so this task cannot name it",
+            "take the mark away, or run `deploy` to remove the node",
         )
 
 

@@ -44,10 +44,11 @@ def with_leaving_nodes(
 
 
 def _certified_nodes(session: Session, read_records: Callable[[], Records]) -> Collection[str]:
-    """Without a store, the hosts' record has its nodes. If the other hosts are blank, any node may be a member."""
-    if generation := session.certs.readable():
+    """Without a store, the hosts' record has its nodes. If neither knows any, as after `destroy`, all may be members."""
+    generation = session.certs.readable()
+    if generation and generation.credentials:
         return {node for node, _ in generation.credentials}
     record = read_records().last
-    if record and record.store:
+    if record and record.store and record.store.directories:
         return record.store.directories.keys()
     return [node.name for node in session.cluster.retired_nodes]

@@ -23,6 +23,9 @@ class Records:
     unfinished: list[Work] = field(default_factory=list)
     """The work of earlier runs that has not ended. What this run takes over, or finds done, is removed in place."""
 
+    grows: bool = False
+    """Whether blank hosts are new nodes for this task. A single member then vouches as if it were the only host."""
+
     def with_unfinished(self) -> Records:
         """Collect the work whose end no host has recorded, except that of the task which is running."""
         logs = [host.work for host in self.hosts.values() if host.record]
@@ -55,7 +58,8 @@ class Records:
         """
         voters = (host for name, host in self.voters.items() if name in self.hosts)  # not the backup
         copies = [host.record.shared for host in voters if host.record and host.record.shared]
-        credible = (copy for copy in copies if copies.count(copy) > 1 or len(self.hosts) == 1)
+        is_alone = len(self.hosts) == 1 or (self.grows and len(self.voters) == 1 and not self.unasked_hosts)
+        credible = (copy for copy in copies if copies.count(copy) > 1 or is_alone)
         return next((copy for copy in credible if self.majority(copies.count(copy))), None)
 
     @property

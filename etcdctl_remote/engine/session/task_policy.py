@@ -140,7 +140,7 @@ class TaskPolicy:
     @property
     def leaves_out_retired(self) -> bool:
         """Whether the task builds a new cluster, without the nodes that have `remove: true`."""
-        return self.rebuilds and not self.undoes
+        return self.rebuilds and not self.undoes and self.task != "destroy"
 
     @property
     def sets_auth(self) -> bool:

@@ -51,9 +51,7 @@ def plan(session: Session, names: Collection[str]) -> Plan:
         _step(clients[place.client], place.host) for place, delivered in places.items() if delivered.current
     )
     stage = Stage(f"Remove the files of {', '.join(clients)}", tuple(steps))
-    notes = (
-        f"{place} keeps its files, whose certificate is revoked: {why}" for place, why in problems.items()
-    )
+    notes = (f"{place} keeps its files: {why}" for place, why in problems.items())
     return Plan(f"uninstall {', '.join(clients)}", (stage,) if stage.steps else (), tuple(notes))
 
 

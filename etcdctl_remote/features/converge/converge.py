@@ -18,6 +18,7 @@ from ...engine.rollout import pending_change
 from ...engine.rollout.membership import refuse_no_quorum
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
+from ...errors import Unreachable, mark_unchanged
 from ...pki.generation import EXPIRED
 from ...plan.step import Plan
 from ...values.quantities import join_words
@@ -33,8 +34,8 @@ def converge(session: Session, consent: Consent) -> Plan:
     survey = deploy.look(session, renewal.due)
     if survey.state.formed and not survey.state.has_quorum:
         return _repair(session, consent, survey)
-    if session.cluster.leaving and not survey.state.formed:  # they have never been members
-        return deploy.deploy(session.apart_from(session.cluster.leaving), consent)
+    if session.cluster.leaving and not survey.state.formed:
+        return _start_without_leaving(session, consent, survey)
     if gap := find_gap(session, survey.desired, survey.state):
         from .one_question import close_gap  # noqa: PLC0415 (loads the code of members and releases)
 
@@ -50,6 +51,19 @@ def converge(session: Session, consent: Consent) -> Plan:
 
         close_notes(session)
     return plan.with_notes(renewal.warnings)
+
+
+def _start_without_leaving(session: Session, consent: Consent, survey: deploy.Survey) -> Plan:
+    """No host that answers has been a member. Without a store, only the others could tell whether a cluster exists."""
+    if survey.state.unreachable and session.certs.readable() is None:
+        raise mark_unchanged(
+            Unreachable(
+                f"{session.cluster.name} may be running on hosts with `remove: true` that cannot be reached",
+                "fix the connection. If they are lost, delete their entries, and run `restore --from latest`",
+                survey.state.unreachable,
+            )
+        )
+    return deploy.deploy(session.apart_from(session.cluster.leaving), consent)
 
 
 def _repair(session: Session, consent: Consent, survey: deploy.Survey) -> Plan:

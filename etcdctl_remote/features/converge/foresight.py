@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 
-from ...desired.inventory.model import NodeSpec
+from ...desired.inventory.model import NodeSpec, Version
 from ...engine.rollout.desired_state import DesiredState, as_deployed, paths_of
 from ...observed.host.file_state import Marker
 from ...observed.member.member_state import Member
@@ -57,6 +57,15 @@ def at_version(desired: DesiredState, state: ClusterState) -> ClusterState:
     return as_deployed(
         desired, replace(state, hosts={name: upgraded(host) for name, host in state.hosts.items()})
     )
+
+
+def with_releases(state: ClusterState, names: Collection[str], versions: Iterable[Version]) -> ClusterState:
+    """Return the state with these versions installed on the named hosts."""
+    added = set(map(str, versions))
+    changed = {
+        name: replace(state.hosts[name], releases=state.hosts[name].releases | added) for name in names
+    }
+    return replace(state, hosts={**state.hosts, **changed})
 
 
 def with_files(state: ClusterState, plan: Plan) -> ClusterState:

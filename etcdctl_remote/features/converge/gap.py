@@ -4,16 +4,15 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ...desired.inventory.model import ClusterSpec, Version
+from ...desired.inventory.model import Version
 from ...engine.rollout import pending_change
 from ...engine.rollout.checks.member_list import missing_nodes
 from ...engine.rollout.checks.release import member_versions
 from ...engine.rollout.desired_state import DesiredState
-from ...engine.rollout.membership import nodes_by_id
 from ...engine.session.session import Session
 from ...observed.diagnosis.mixed_versions import downgrade_target
-from ...observed.member.matching import peer_url
 from ...observed.state import ClusterState
+from ..clients.departed import leaving_clients
 from ..deploy.departures import find_departures
 
 
@@ -29,7 +28,7 @@ class Gap:
     old_version: Version | None = None
     """The oldest version in use, if the inventory has a newer one."""
     clients: tuple[str, ...] = ()
-    """The clients with `remove: true` whose certificates this run revokes."""
+    """The clients with `remove: true` that still have their files, or a certificate to revoke."""
 
     @property
     def leaving(self) -> tuple[str, ...]:
@@ -44,27 +43,16 @@ def find_gap(session: Session, desired: DesiredState, state: ClusterState) -> Ga
     if not state.members:
         return Gap()
     cluster = session.cluster
-    leaving = (*cluster.leaving, *_members_without_host(cluster, state))
+    leaving = cluster.leaving
     # Another task's unfinished change explains why these are no members. To add them could undo it.
     half_way = pending_change.advice(cluster, state)
     return Gap(
         dead=tuple(name for name in leaving if name not in state.serving),
-        joining=tuple(name for name in missing_nodes(desired, state) if name not in (*leaving, *half_way)),
+        joining=tuple(name for name in missing_nodes(desired, state) if name not in half_way),
         alive=tuple(name for name in leaving if name in state.serving),
         old_version=_old_version(session, state),
-        clients=_revoked_clients(session, desired, state),
+        clients=_leaving_clients(session, desired, state),
     )
-
-
-def _members_without_host(cluster: ClusterSpec, state: ClusterState) -> list[str]:
-    """Name the retired nodes that are members again although their removal had ended, as after `restore --undo`."""
-    places = {(node.name, peer_url(cluster, node)) for node in cluster.retired_nodes}
-    without_node = (member for member in state.members if member.id not in nodes_by_id(cluster, state))
-    return [
-        member.name
-        for member in without_node
-        if any((member.name, url) in places for url in member.peer_urls)
-    ]
 
 
 def _old_version(session: Session, state: ClusterState) -> Version | None:
@@ -82,7 +70,13 @@ def _old_version(session: Session, state: ClusterState) -> Version | None:
     return min(versions) if min(versions) < cluster.version else None
 
 
-def _revoked_clients(session: Session, desired: DesiredState, state: ClusterState) -> tuple[str, ...]:
-    retired = [client.name for client in session.cluster.retired_clients]
-    revoked = find_departures(session, desired, state).names if retired else ()
-    return tuple(name for name in retired if name in revoked)
+def _leaving_clients(session: Session, desired: DesiredState, state: ClusterState) -> tuple[str, ...]:
+    """A certificate that cannot be revoked stays valid. Its client is done with once its files are gone."""
+    if not (session.cluster.retired_clients and (clients := leaving_clients(session))):
+        return ()
+    from ..clients import uninstall  # noqa: PLC0415 (slow to load)
+
+    revoked = find_departures(session, desired, state).names
+    return tuple(
+        client.name for client in clients if client.name in revoked or uninstall.plan(session, [client.name])
+    )

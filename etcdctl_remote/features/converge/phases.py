@@ -6,12 +6,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Protocol
 
 from ...desired.etcd.settings import at_release
 from ...desired.inventory.model import ClusterSpec
+from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.plan_notes import with_signing_notes
 from ...engine.session.consent import Consent
@@ -28,13 +29,16 @@ from ..members import add, remove
 from ..members.ending import close_notes
 from ..members.target import find
 from ..releases import upgrade
-from ..releases.release_change import ReleaseChange
+from ..releases.release_change import ReleaseChange, plan_trial
 from . import foresight
 from .gap import Gap
 
 
 def in_order(gap: Gap, inventory: ClusterSpec, due: Due) -> Iterator[Phase]:
     """The cluster keeps as many working members as it can, and has them all before the first one restarts."""
+    request = upgrade.UpgradeRequest(inventory.version, edits_inventory=False)
+    if gap.old_version and (gap.leaving or gap.joining):
+        yield TryVersion(request)  # a version that does not start must not leave the members half changed
     yield from map(Leave, gap.dead)  # etcd adds no member while too many are down
     if gap.joining:
         yield Join(gap.joining)
@@ -42,7 +46,7 @@ def in_order(gap: Gap, inventory: ClusterSpec, due: Due) -> Iterator[Phase]:
     yield CloseNotes()
     yield Renew(due)  # an upgrade needs certificates that fit the inventory
     if gap.old_version:
-        yield Upgrade(upgrade.UpgradeRequest(inventory.version, edits_inventory=False))
+        yield Upgrade(request)
     if gap.clients:
         yield UninstallClients(gap.clients)  # once their certificates are revoked, they are ignored
     yield Deploy(inventory)
@@ -70,6 +74,27 @@ class Phase(Protocol):
     def forecast(self, outlook: Outlook) -> Plan: ...
 
     def run(self, session: Session, consent: Consent) -> Plan: ...
+
+
+@dataclass
+class TryVersion:
+    """Install and try the new version on the present members. It disturbs none, so its forecast is what runs."""
+
+    request: upgrade.UpgradeRequest
+    trial: Plan = field(default_factory=lambda: Plan(""))
+
+    def forecast(self, outlook: Outlook) -> Plan:
+        today = outlook.today
+        others = [node.name for node in outlook.cluster.nodes if node.name not in today.hosts]
+        change = ReleaseChange(outlook.cluster.without(others), outlook.generation)
+        change = upgrade.with_archives(outlook.session, outlook.consent, change, self.request, today)
+        self.trial = plan_trial(change, today)
+        outlook.state = foresight.with_releases(outlook.state, today.hosts, change.releases)
+        return self.trial
+
+    def run(self, session: Session, consent: Consent) -> Plan:
+        confirm_and_execute(session, consent, self.trial, session.observer.last_seen)
+        return Plan("")  # nothing that a later failure would have to report
 
 
 @dataclass(frozen=True)

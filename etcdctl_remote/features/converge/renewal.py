@@ -8,6 +8,8 @@ from datetime import UTC, datetime
 from ...engine.session.session import Session
 from ...pki.clients import client_certificates
 from ...pki.generation import EXPIRED, Due, Generation
+from ...pki.profiles import Kind
+from ...pki.reasons import is_due
 from ...values.codes import Coded
 from ...values.quantities import pluralize
 from .signing import why_cannot_sign
@@ -24,20 +26,29 @@ class Renewal:
 def choose_renewal(session: Session) -> Renewal:
     """A CA replacement that is under way renews all certificates itself."""
     generation = session.certs.readable()
-    if generation is None or generation.rotation:
+    count = _count_due(session, generation) if generation and not generation.rotation else 0
+    if not (generation and count):
         return Renewal(EXPIRED)
-    obstacle = why_cannot_sign(session.certs.store(), generation, session.cluster)
+    obstacle = why_cannot_sign(session.certs.store(), generation, session.cluster) or _why_not_kept(session)
     if not obstacle:
         return Renewal(DUE)
-    if count := _count_due(session, generation):
-        text = f"{pluralize(count, 'certificate')} due, and not renewed, because {obstacle}"
-        return Renewal(EXPIRED, (Coded("renewal-left", f"{text}: run `rotate-certs` where the CA can sign"),))
-    return Renewal(EXPIRED)
+    text = f"{pluralize(count, 'certificate')} due, and not renewed, because {obstacle}"
+    return Renewal(EXPIRED, (Coded("renewal-left", f"{text}: run `rotate-certs` in a folder that can"),))
+
+
+def _why_not_kept(session: Session) -> str:
+    """A CI job may unpack the same store for each run. After a renewal, that store would be outdated for good."""
+    this_run = session.journal.run if session.journal else ""
+    if session.cluster.pki.shared or any(entry["run"] != this_run for entry in session.past_entries()):
+        return ""
+    return "this folder is new, and without `pki.shared` its store may be thrown away"
 
 
 def _count_due(session: Session, generation: Generation) -> int:
     now = datetime.now(UTC)
     issued = client_certificates.newest(session.certs.store())
     of_clients = (issued[client.name].leaf for client in session.cluster.clients if client.name in issued)
-    leaves = (*generation.leaves.values(), *of_clients)
-    return sum(leaf.not_after - now <= leaf.last_third for leaf in leaves)
+    signer = generation.authorities.signer
+    leaves = [(leaf, signer(kind)) for (_, kind), leaf in generation.leaves.items()]
+    leaves += [(leaf, signer(Kind.CLIENT)) for leaf in of_clients]
+    return sum(is_due(leaf, ca.not_after, now) for leaf, ca in leaves)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 
 from ...desired.inventory.model import ClusterSpec
-from ...pki.authority import Authority
 from ...pki.generation import Generation
 from ...pki.keyring import Sealed
 from ...pki.store import Store
@@ -13,15 +12,20 @@ from ...pki.store import Store
 
 def why_cannot_sign(store: Store, generation: Generation, cluster: ClusterSpec) -> str:
     """Return the first obstacle; empty if there is none."""
-    if not os.access(store.root, os.W_OK):
-        return f"{store.root} is read-only"
-    obstacles = (_obstacle(store, ca, cluster) for ca in generation.authorities.by_port.values())
-    return next(filter(None, obstacles), "")
-
-
-def _obstacle(store: Store, ca: Authority, cluster: ClusterSpec) -> str:
-    if ca.key_lost:
+    cas = generation.authorities.by_port.values()
+    if any(ca.key_lost for ca in cas):
         return "the CA's key is not on this computer"
-    if ca.is_external and not (cluster.pki.external and cluster.pki.external.command):
+    if any(ca.is_external for ca in cas) and not (cluster.pki.external and cluster.pki.external.command):
         return "a person must have the external CA sign the requests"
-    return store.keys.why_cannot_open(ca.key.content) if isinstance(ca.key, Sealed) else ""
+    return why_cannot_save(store) or why_locked(store, generation)
+
+
+def why_cannot_save(store: Store) -> str:
+    return "" if os.access(store.root, os.W_OK) else f"{store.root} is read-only"
+
+
+def why_locked(store: Store, generation: Generation) -> str:
+    """Say why an encrypted key could not be decrypted; empty if it could, or none is encrypted."""
+    keys = (ca.key for ca in generation.authorities.by_port.values())
+    obstacles = (store.keys.why_cannot_open(key.content) for key in keys if isinstance(key, Sealed))
+    return next(filter(None, obstacles), "")

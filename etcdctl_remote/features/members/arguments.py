@@ -97,6 +97,7 @@ def _missing_name(name: str) -> Iterator[UsageError]:
 
 
 def _unknown_names(cluster: ClusterSpec, names: Collection[str]) -> Iterator[UsageError]:
+    reader.refuse_retired(names, cluster)
     node_names = [node.name for node in cluster.nodes]
     if unknown := [name for name in names if name and name not in node_names]:
         yield UsageError(

@@ -63,8 +63,8 @@ def refuse_running(installation: Installation, state: ClusterState) -> None:
         raise Refused(
             f"members that are not in the inventory would keep running as a second {session.cluster.name}: "
             f"{', '.join(running)}; nothing was changed",
-            "add each of these members to the inventory, or stop it for good: disable etcd on its host, and run "
-            "`remove-node --name NAME` if the cluster has a quorum",
+            "add each of these members to the inventory, without `remove: true`, or stop it for good: disable etcd on its "
+            "host, and run `remove-node --name NAME` if the cluster has a quorum",
             running,
         )
 

@@ -184,20 +184,24 @@ def refuse_different_data(session: Session, state: ClusterState) -> None:
 def plan_preparation(change: ReleaseChange, state: ClusterState, *, has_v2: bool = False) -> Plan:
     """Plan all that comes before the first restart: the backup, and the installation and trial of the releases."""
     running = require_running_releases(change.cluster, state)
+    checks = () if has_v2 else v2_checks(change, running)  # `leave_v2` checks after it has removed the keys
+    if not change.backup.earlier:
+        _refuse_alarmed(state)
+    return plan_trial(change, state, checks).then(change.backup.forecast)
+
+
+def plan_trial(change: ReleaseChange, state: ClusterState, checks: Iterable[Step] = ()) -> Plan:
+    """Plan to install the releases, and to try each with its settings. No member is touched."""
     trials = [
         step
         for release in change.releases
         for step in trial_starts(change.desired(release), state, change.nodes)
     ]
-    checks = () if has_v2 else v2_checks(change, running)  # `leave_v2` checks after it has removed the keys
     stages = [
         Stage("Install etcd on all hosts", tuple(_installs(change, state))),
         Stage("Test the new binaries while the old ones keep running", (*trials, *checks)),
     ]
-    if not change.backup.earlier:
-        _refuse_alarmed(state)
-    preparation = Plan("prepare the version change", tuple(stage for stage in stages if stage.steps))
-    return preparation.then(change.backup.forecast)
+    return Plan("prepare the version change", tuple(stage for stage in stages if stage.steps))
 
 
 def _installs(change: ReleaseChange, state: ClusterState) -> Iterator[Step]:

@@ -101,6 +101,13 @@ def forecast(
     return whole_plan.then(check_clients(session, request.target))
 
 
+def with_archives(
+    session: Session, consent: Consent, change: ReleaseChange, request: UpgradeRequest, state: ClusterState
+) -> ReleaseChange:
+    """Return the change with the versions on the way, ready to be installed and tried."""
+    return _with_releases(session, consent, change, state, _find_releases(change, state, request))
+
+
 def _find_releases(
     change: ReleaseChange, state: ClusterState, request: UpgradeRequest
 ) -> tuple[Version, ...]:

@@ -85,6 +85,10 @@ class Revert:
         return (self.key, self.applied) == ("auth", "true") or self.key.startswith(RECIPIENT)
 
     @property
+    def removes_node(self) -> bool:
+        return self.key.startswith("nodes.") and not self.our_value
+
+    @property
     def brings_back(self) -> bool:
         """Whether the revert brings back a node that was removed, or a version that was replaced."""
         return self.key == "version" or (self.key.startswith("nodes.") and not self.applied)
@@ -124,7 +128,7 @@ def unseen_changes(session: Session) -> list[Revert]:
         if difference.brings_back:
             return _was_replaced(session.cluster, applied, difference)
         is_old_copy = entry.may_have_had(difference.our_value) and entry.number > last_included
-        return is_old_copy or difference.changes_access
+        return is_old_copy or difference.changes_access or (difference.removes_node and entry.came_back)
 
     return list(filter(is_revert, differences))
 
@@ -157,10 +161,12 @@ def _differences(cluster: ClusterSpec, applied: Mapping[str, InventoryEntry]) ->
         before = replace(at_release(before, parse_known(applied["version"].value)), version=cluster.version)
     explained = summary(before)
     marked_clients = {f"clients.{client.name}" for client in cluster.retired_clients}
+    marked = marked_clients | {f"nodes.{node.name}" for node in cluster.retired_nodes}
     return [
         each
         for each in differences
-        if each.applied != explained.get(each.key, "") and each.key not in marked_clients
+        if (each.applied != explained.get(each.key, "") and each.key not in marked_clients)
+        or (each.key in marked and applied[each.key].came_back)  # the mark may be that of the first removal
     ]
 
 
@@ -253,7 +259,7 @@ def warn_or_refuse(session: Session, policy: TaskPolicy, reverts: Sequence[Rever
 
 def _danger_code(policy: TaskPolicy, revert: Revert) -> Circumstance | None:
     """Only `deploy` and the rebuilds bring something back unasked: `add-node` and `upgrade` are run for that."""
-    if revert.changes_access:
+    if revert.changes_access or (revert.removes_node and policy.converges):
         return Circumstance.REVERTS_ACCESS
     return Circumstance.BRINGS_BACK if revert.brings_back and policy.sets_auth else None
 

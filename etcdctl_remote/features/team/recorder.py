@@ -23,11 +23,13 @@ from ...desired.inventory.summary import (
     RECIPIENT,
     SCHEDULE,
     address_key,
+    node_of_address,
     short_hash,
     summary,
     written_address,
 )
 from ...desired.layout import Layout
+from ...engine.rollout.checks.release import member_versions
 from ...engine.session import exposed_cas
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
@@ -47,6 +49,7 @@ from ...pki.generation import Generation
 from ...pki.history import Stamp
 from ...plan.journal import Journal, operator
 from ...plan.step import Plan, Stage
+from ...plan.steps.membership import JoinAsLearner
 from ...plan.steps.node import StartEtcd
 from ...remote.host import Command, Host
 from . import by_certificates, ca_keys, inventory_check
@@ -117,12 +120,13 @@ class Recorder:
         if self._share_failure and not self._policy.unshared:
             self._refuse_unshared_ca()
         # Only a host that has etcd installed has a `directory` of certificates.
-        self._write([name for name, host in self._session.records.hosts.items() if host.directory])
+        installed = {name for name, host in self._session.records.hosts.items() if host.directory}
+        self._write(installed | self._written.keys())
 
     def before_stage(self, stage: Stage) -> None:
-        """Write the first record of hosts that were all blank, once they have certificates, and before etcd starts."""
-        starting = [step.host for step in stage.steps if isinstance(step, StartEtcd)]
-        if starting and self._policy.ending and not self._written:
+        """Write the first record of a blank host, once it has certificates, and before its member counts."""
+        starting = [step.host for step in stage.steps if isinstance(step, StartEtcd | JoinAsLearner)]
+        if starting and self._policy.ending:
             self._write(starting)
 
     def finish(self) -> None:
@@ -210,7 +214,8 @@ class Recorder:
         An entry that another folder has changed is overwritten only once a confirmed plan has started.
         """
         entries = dict(self._record.inventory)
-        for key in {*entries, *self._summary, *self._addresses_in_units()}:
+        keys = {*entries, *self._summary, *self._addresses_in_units()}
+        for key in keys - self._not_reached(keys):
             value = self._summary.get(key, "")
             applies = inventory_check.applies(self._policy, key)
             if key in self._unseen_keys and not (applies and self._started):
@@ -222,6 +227,23 @@ class Recorder:
             if key not in entries or entries[key].value != value:
                 entries[key] = self._new_entry(entries.get(key), value)
         return entries
+
+    def _not_reached(self, keys: Collection[str]) -> set[str]:
+        """Pick the keys of a removal or an upgrade that may still fail. To record it would make its revert a danger."""
+        session = self._session
+        generation = session.certs.readable() if session.cluster.leaving else None
+        members = (
+            {node for node, _ in generation.credentials if node in session.cluster.leaving}
+            if generation
+            else set()
+        )
+        waiting = {
+            key for key in keys if key.removeprefix("nodes.") in members or node_of_address(key) in members
+        }
+        running = member_versions(session.cluster, session.observer.last_seen).values()
+        if self._policy.converges and any(version < session.cluster.version for version in running):
+            waiting |= {key for key in keys if key.startswith(("version", "settings."))}
+        return waiting
 
     def _new_entry(self, former: InventoryEntry | None, value: str) -> InventoryEntry:
         number = 1 + max((entry.number for entry in self._entries_at_start.values()), default=0)

@@ -43,7 +43,8 @@ def read_records(session: Session, policy: TaskPolicy) -> Records:
         raise gather(failed, doing)
     holders = (host.holder for host in hosts.values() if host.holder)
     running = None if policy.mode == "change" else next(holders, None)  # a change holds the lock itself
-    records = Records(hosts, unasked_hosts=len(cluster.nodes) - len(hosts), running=running).with_unfinished()
+    unasked = len(cluster.nodes) - len(hosts)
+    records = Records(hosts, unasked, running=running, grows=policy.converges).with_unfinished()
     most_are_blank = len(records.voters) < quorum(len(cluster.nodes))
     backup = policy.backup if most_are_blank else None
     if backup and (record := change_record.decode(backup.text, cluster.name)):

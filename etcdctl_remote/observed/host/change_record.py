@@ -66,6 +66,11 @@ class InventoryEntry(Entry):
     def may_have_had(self, value: str) -> bool:
         return self.earlier is None or short_hash(value) in self.earlier
 
+    @property
+    def came_back(self) -> bool:
+        """Whether the key was removed once, and set again."""
+        return bool(self.value) and short_hash("") in (self.earlier or ())[1:]
+
     def replaced_by(self, value: str, by: Author, number: int) -> InventoryEntry:
         known = (short_hash(""),) if self.earlier is None else self.earlier
         last = short_hash(self.value)

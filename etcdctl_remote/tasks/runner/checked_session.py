@@ -89,6 +89,7 @@ def _prepare_managed(session: Session, policy: TaskPolicy) -> Iterator[Session]:
         if is_change:
             connections.open_ahead(session.cluster, session.fleet.hosts)
             session = stack.enter_context(_hold_lock(session, policy))
+            _require_hosts(session, policy)
             session.guards.refuse_edited_inventory()  # we may have waited long for the lock
         session = _check_addresses_and_store(session, policy, get_records)
         if is_change and session.journal:
@@ -220,7 +221,7 @@ def _hold_lock(session: Session, policy: TaskPolicy) -> Iterator[Session]:
 
     fleet = session.fleet
     tell = session.ui.tell
-    if policy.needs_all_hosts:
+    if policy.needs_all_hosts and not (policy.converges and session.cluster.leaving):
         locking = hold(fleet, operator(), policy.task, tell=tell)
     else:
         locking = hold_most(fleet, session.unreachable, operator(), policy.task, tell=tell)

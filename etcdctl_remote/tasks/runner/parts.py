@@ -79,6 +79,10 @@ def _run(
             yield history
         if not policy.rebuilds:
             yield NewerDataPart(session)
+        if policy.leaves_out_retired and cluster.retired_nodes:
+            from ...features.recovery.left_out_part import LeftOutPart
+
+            yield LeftOutPart(session)
         if unfinished:
             yield VerificationPart(unfinished)
         if managed and policy.clients:

@@ -46,7 +46,7 @@ def missing_nodes(desired: DesiredState, state: ClusterState) -> list[str]:
     """Name the reachable nodes that are not members, are learners, or were added and never started."""
     return [
         node.name
-        for node in desired.cluster.nodes
+        for node in desired.cluster.without(desired.cluster.leaving).nodes
         if node.name in state.hosts and _is_missing(desired, state, node)
     ]
 

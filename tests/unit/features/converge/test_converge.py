@@ -4,104 +4,29 @@ from __future__ import annotations
 
 import os
 import re
-from dataclasses import dataclass
-from datetime import timedelta
 
 import pytest
 
 from etcdctl_remote.engine.rollout import apply
-from etcdctl_remote.errors import UsageError
+from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.features.releases import first_backup
-from etcdctl_remote.pki.inspect import Leaf
-from tests.simulation.accounts import accounts_in, keys_in
+from etcdctl_remote.plan.steps.trial_start import TrialStart
+from tests.simulation.accounts import accounts_in
 from tests.simulation.endings import Change, advice_of_status, deployed_site, node_line
-from tests.simulation.machine import Machine
-from tests.simulation.membership import MembershipWorld
-from tests.simulation.releases import ReleaseWorld
-from tests.simulation.site import SiteWorld, has_timer
-
-OLD = "3.5.37"
-NEW = "3.6.18"
-
-
-@dataclass
-class World(SiteWorld, ReleaseWorld, MembershipWorld):
-    pass
-
-
-@pytest.fixture(autouse=True)
-def backups_work(monkeypatch):
-    """Simulated hosts have no database to save. `tests/matrix/team/test_ci_job.py` takes a real backup."""
-    monkeypatch.setattr(first_backup, "_save", lambda *_, with_pki: ())
-
-
-@pytest.fixture
-def site(tmp_path, monkeypatch):
-    """Three members of the old version, with clients, auth and a timer. The host n4 is blank."""
-    return deployed_site(World, tmp_path, monkeypatch, version=OLD)
-
-
-def add(site, *names):
-    for name in names:
-        site.world.machines.setdefault(name, Machine(name, f"https://10.0.0.{name[1:]}:2380"))
-        site.edit("nodes:\n", f"nodes:\n{node_line(name)}")
-
-
-def retire(site, *names):
-    for name in names:
-        site.edit(node_line(name), f"  {name}: {{address: 10.0.0.{name[1:]}, remove: true}}\n")
-
-
-def change_everything(site):
-    add(site, "n4")
-    retire(site, "n3")
-    site.edit(OLD, NEW)
-    site.edit("nodes:\n", "settings: {log-level: warn}\nnodes:\n")
-
-
-def deploy(site, flags="-y"):
-    """Run `plan` and `deploy` as a CI job does. Return the plan, and the titles of the steps that ran."""
-    inventory = (site.folder / "inventory.yaml").read_bytes()
-    planned = site.run_as_script("plan")
-    assert planned.code == 5, site.transcript[-1]
-    title = planned.out.splitlines()[0]
-    before = len(site.world.done)
-    answer = site.run_as_script(f"deploy {flags}")
-    assert answer.code == 0, site.transcript[-1]
-    assert (answer.err.count(f"{title}\n"), answer.err.count("\n\n1. ")) == (1, 1), "one plan, one question"
-    assert "unfinished" not in answer.err
-    done = [f"{host}: {title}" for host, title in site.world.done[before:]]
-    site.must("plan")
-    assert (site.folder / "inventory.yaml").read_bytes() == inventory
-    assert all("first" in keys_in(member.log) for member in site.world.members())
-    return planned.out, done
-
-
-def refusal(site, line="deploy -y", code=4):
-    before = list(site.world.done)
-    answer = site.run_as_script(line)
-    assert answer.code == code, site.transcript[-1]
-    assert [step for step in site.world.done[len(before) :] if "accepts its settings" not in step[1]] == []
-    return re.sub(r" -i [^`]+", "", answer.err)
-
-
-def versions(site):
-    return {name: host.endpoint.version for name, host in site.world.observe().serving.items()}
-
-
-def place(done, words):
-    return next(index for index, step in enumerate(done) if words in step)
-
-
-def make_due(monkeypatch):
-    """Count the certificates that exist now as due."""
-    monkeypatch.setattr(
-        Leaf, "last_third", property(lambda leaf: timedelta(days=400 if lasts_a_year(leaf) else 1))
-    )
-
-
-def lasts_a_year(leaf):
-    return leaf.not_after - leaf.not_before < timedelta(days=400)
+from tests.simulation.site import has_timer
+from tests.unit.features.converge.commits import (
+    NEW,
+    OLD,
+    World,
+    add,
+    change_everything,
+    deploy,
+    make_due,
+    place,
+    refusal,
+    retire,
+    versions,
+)
 
 
 def test_one_deploy_joins_removes_and_upgrades(site):
@@ -329,3 +254,60 @@ def test_a_phase_that_needs_more_than_was_confirmed_is_not_run_by_a_script(site,
 def test_an_inventory_needs_a_node_that_stays(site):
     retire(site, "n1", "n2", "n3")
     assert "every node has `remove: true`" in refusal(site, code=2)
+
+
+def test_a_version_that_fails_its_trial_changes_no_member(site, monkeypatch):
+    do_step = World._do_release_step
+
+    def refuse_new(world, step):
+        if isinstance(step, TrialStart) and step.version == NEW:
+            raise Refused(f"{step.host}: etcd {NEW} would not start with these settings")
+        do_step(world, step)
+
+    monkeypatch.setattr(World, "_do_release_step", refuse_new)
+    change_everything(site)
+    assert "would not start" in site.run_as_script("deploy -y").err
+    assert site.world.listed() == {"n1", "n2", "n3"}
+
+
+def test_no_member_leaves_if_its_successor_could_not_get_a_certificate(site, monkeypatch):
+    monkeypatch.setenv("CA_PASS", "a long and correct passphrase")
+    site.edit("nodes:\n", "pki: {ca_key: {protect: passphrase, passphrase: 'env:CA_PASS'}}\nnodes:\n")
+    site.must("certs.init")
+    monkeypatch.delenv("CA_PASS")
+    site.world.take_away("n3")
+    retire(site, "n3")
+    add(site, "n4")
+    assert "$CA_PASS is not set" in refusal(site, "deploy --confirm demo", code=2)
+
+
+def test_no_member_leaves_if_the_store_could_not_forget_it(site, monkeypatch):
+    monkeypatch.setattr(os, "access", lambda path, mode: mode != os.W_OK)
+    retire(site, "n3")
+    assert "is read-only" in refusal(site, "deploy --confirm demo", code=2)
+
+
+def test_a_marked_client_that_cannot_be_revoked_still_loses_its_files_and_its_user(site):
+    for key in site.folder.glob("certs/demo/ca/*/*.key"):
+        key.unlink()
+    site.edit("billing: {", "billing: {remove: true, ")
+    plan, _ = deploy(site)
+    assert "the CA's key is not on this computer" in plan
+    assert site.world.clients["app1"].sets == {}
+    assert "billing" not in accounts_in(site.world.acknowledged).users
+
+
+def test_a_marked_client_cannot_redirect_the_host_of_another(site):
+    site.edit(
+        "hosts: [app1]}",
+        "hosts: {app1: 10.0.0.50}, remove: true}\n  shop: {prefix: /s/, hosts: {app1: 10.0.0.60}}",
+    )
+    assert "describes the host app1 differently" in refusal(site, code=2)
+
+
+def test_add_node_does_not_bring_back_a_half_removed_node(site):
+    add(site, "n4")
+    retire(site, "n3")
+    site.return_to([moment for moment in site.kill_points("deploy") if "n3: " in moment.title][-1])
+    site.must("add-node")
+    assert site.world.listed() == {"n1", "n2", "n4"}

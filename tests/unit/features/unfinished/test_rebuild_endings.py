@@ -378,3 +378,16 @@ def test_a_rebuild_leaves_out_a_marked_node_and_later_tasks_ignore_it(terminal, 
     assert terminal.world.observe().serving.keys() == {"n1", "n2"}
     assert "n3" not in terminal.must("plan").out
     assert "keys-still-work" in terminal.must("status -o json").out
+
+
+def test_recover_does_not_pass_over_a_marked_node_that_has_the_last_write(terminal, monkeypatch):
+    monkeypatch.setattr(other_members, "request_peer_url", lambda *_: (None, ""))  # n3 is stopped
+    terminal.world.stop("n1")
+    terminal.world.write("third")
+    for name in ("n2", "n3"):
+        terminal.world.stop(name)
+    terminal.world.machines["n2"].log = None
+    terminal.edit("n3: 10.0.0.3", "n3: {address: 10.0.0.3, remove: true}")
+    answer = terminal.run_as_script("recover --confirm demo")
+    assert answer.code == exit_codes.REFUSED
+    assert "gives-up-writes: n3 still has its data" in answer.err
