@@ -119,12 +119,14 @@ def _backup(model: schema.Backup, base_dir: Path) -> BackupSpec:
         identity=_optional_path(model.identity, base_dir),
         keep=KeepSpec(**model.keep.model_dump()),
         max_age=parse_duration(model.max_age, "max_age"),
-        schedule=_schedule(model.schedule) if isinstance(model.schedule, schema.Schedule) else model.schedule,
+        schedule=_schedule(model.schedule)
+        if isinstance(model.schedule, schema.BackupSchedule)
+        else model.schedule,
         with_pki=model.with_pki,
     )
 
 
-def _schedule(model: schema.Schedule) -> ScheduleSpec:
+def _schedule(model: schema.BackupSchedule) -> ScheduleSpec:
     every = parse_duration(model.every, "every") if model.every else None
     return ScheduleSpec(every, model.keep, model.days, model.max_size)
 

@@ -269,7 +269,7 @@ class Keep(Section):
     monthly: Count = Field(KeepSpec().monthly, description="how many monthly backups to keep")
 
 
-class Schedule(Section):
+class BackupSchedule(Section):
     """The backups that the hosts take on their own. A value that is omitted stays as the hosts have it."""
 
     every: Interval | None = Field(None, description="how often, from 5m to 1d; 6h for a new schedule")
@@ -280,7 +280,7 @@ class Schedule(Section):
     )
 
 
-def _read_schedule(value: object) -> Schedule | Literal[False] | None:
+def _read_schedule(value: object) -> BackupSchedule | Literal[False] | None:
     """Read a bare interval as a map with only `every`. A union would report a mistake once for each of its branches."""
     if value is None or value is False:
         return value
@@ -288,7 +288,7 @@ def _read_schedule(value: object) -> Schedule | Literal[False] | None:
         raise ValueError(
             "`schedule` does not say how often; expected an interval such as 6h, a map, or false"
         )
-    return Schedule.model_validate(value if isinstance(value, dict) else {"every": value})
+    return BackupSchedule.model_validate(value if isinstance(value, dict) else {"every": value})
 
 
 class Backup(Section):
@@ -311,8 +311,10 @@ class Backup(Section):
         description="maximum age of the newest backup that passed a drill (test restore), such as 90m, 24h or 7d",
     )
     schedule: Annotated[
-        Schedule | Literal[False] | None,
-        BeforeValidator(_read_schedule, json_schema_input_type=Interval | Schedule | Literal[False] | None),
+        BackupSchedule | Literal[False] | None,
+        BeforeValidator(
+            _read_schedule, json_schema_input_type=Interval | BackupSchedule | Literal[False] | None
+        ),
     ] = Field(
         None, description="the hosts' backup timer: 6h, a map, or false; without this key it stays as it is"
     )

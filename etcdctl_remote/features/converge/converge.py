@@ -31,49 +31,47 @@ from .title import count_settings, title
 def converge(session: Session, consent: Consent) -> Plan:
     """The operation of `deploy` and `plan`. Return the plan that ran, or would in a dry run."""
     renewal = choose_renewal(session)
-    survey = deploy.look(session, renewal.due)
-    if survey.state.formed and not survey.state.has_quorum:
-        return _repair(session, consent, survey)
-    if session.cluster.leaving and not survey.state.formed:
-        return _start_without_leaving(session, consent, survey)
-    if gap := find_gap(session, survey.desired, survey.state):
+    basis = deploy.look(session, renewal.due)
+    if basis.state.formed and not basis.state.has_quorum:
+        return _repair(session, consent, basis)
+    if session.cluster.leaving and not basis.state.formed:
+        return _start_without_leaving(session, consent, basis)
+    if gap := find_gap(session, basis.desired, basis.state):
         from .one_question import close_gap  # noqa: PLC0415 (loads the code of members and releases)
 
         return close_gap(session, consent, gap, renewal.due).with_notes(renewal.warnings)
     summary = (
-        title(survey.desired, gap, count_settings(survey.desired, survey.state))
-        if survey.state.formed
-        else ""
+        title(basis.desired, gap, count_settings(basis.desired, basis.state)) if basis.state.formed else ""
     )
-    plan = deploy.carry_out(session, consent, replace(survey, title=summary))
-    if any(pending_change.read(survey.state)) and not consent.dry_run:  # a killed run has changed the members
+    plan = deploy.carry_out(session, consent, replace(basis, title=summary))
+    if any(pending_change.read(basis.state)) and not consent.dry_run:  # a killed run has changed the members
         from ..members.ending import close_notes  # noqa: PLC0415
 
         close_notes(session)
     return plan.with_notes(renewal.warnings)
 
 
-def _start_without_leaving(session: Session, consent: Consent, survey: deploy.Survey) -> Plan:
+def _start_without_leaving(session: Session, consent: Consent, basis: deploy.DeployBasis) -> Plan:
     """No host that answers has been a member. Without a store, only the others could tell whether a cluster exists."""
-    if survey.state.unreachable and session.certs.readable() is None:
+    if basis.state.unreachable and session.certs.readable() is None:
         raise mark_unchanged(
             Unreachable(
                 f"{session.cluster.name} may be running on hosts with `remove: true` that cannot be reached",
                 "fix the connection. If they are lost, delete their entries, and run `restore --from latest`",
-                survey.state.unreachable,
+                basis.state.unreachable,
             )
         )
     return deploy.deploy(session.apart_from(session.cluster.leaving), consent)
 
 
-def _repair(session: Session, consent: Consent, survey: deploy.Survey) -> Plan:
+def _repair(session: Session, consent: Consent, basis: deploy.DeployBasis) -> Plan:
     """Without a quorum, only repair files. No member can leave, and a renewal can wait."""
     leaving = session.cluster.leaving
-    if any(name in survey.state.unreachable for name in leaving):
-        refuse_no_quorum(session.cluster, survey.state)
-    if survey.desired.generation.unsaved_changes:
-        survey = deploy.look(session, EXPIRED)
-    plan = deploy.carry_out(session, consent, survey)
+    if any(name in basis.state.unreachable for name in leaving):
+        refuse_no_quorum(session.cluster, basis.state)
+    if basis.desired.generation.unsaved_changes:
+        basis = deploy.look(session, EXPIRED)
+    plan = deploy.carry_out(session, consent, basis)
     if not leaving:
         return plan
     note = f"{join_words(leaving)} can leave only when the cluster has a quorum: run `deploy` again then"

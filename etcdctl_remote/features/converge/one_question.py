@@ -14,7 +14,7 @@ from ...pki.generation import Due
 from ...plan.step import Plan
 from . import phases
 from .gap import Gap
-from .phases import Leave, Outlook, Phase
+from .phases import Leave, Outlook, DeployPhase
 from .starting_point import first_outlook
 from .title import count_settings, title
 
@@ -36,7 +36,7 @@ def close_gap(session: Session, consent: Consent, gap: Gap, due: Due) -> Plan:
     return plan
 
 
-def _forecast(in_order: Sequence[Phase], outlook: Outlook, gap: Gap) -> Plan:
+def _forecast(in_order: Sequence[DeployPhase], outlook: Outlook, gap: Gap) -> Plan:
     settings = count_settings(outlook.desired, outlook.today)
     whole = Plan("")
     for phase in in_order:
@@ -48,7 +48,7 @@ def _forecast(in_order: Sequence[Phase], outlook: Outlook, gap: Gap) -> Plan:
     return replace(whole, title=summary, notes=tuple(dict.fromkeys(whole.notes)))
 
 
-def _run(session: Session, consent: Consent, in_order: Sequence[Phase]) -> Iterator[Plan]:
+def _run(session: Session, consent: Consent, in_order: Sequence[DeployPhase]) -> Iterator[Plan]:
     done: list[str] = []
     for phase in in_order:
         with _after(done):

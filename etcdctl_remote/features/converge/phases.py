@@ -34,7 +34,7 @@ from . import foresight
 from .gap import Gap
 
 
-def in_order(gap: Gap, inventory: ClusterSpec, due: Due) -> Iterator[Phase]:
+def in_order(gap: Gap, inventory: ClusterSpec, due: Due) -> Iterator[DeployPhase]:
     """The cluster keeps as many working members as it can, and has them all before the first one restarts."""
     request = upgrade.UpgradeRequest(inventory.version, edits_inventory=False)
     if gap.old_version and (gap.leaving or gap.joining):
@@ -70,7 +70,7 @@ class Outlook:
         return DesiredState(self.cluster, self.generation)
 
 
-class Phase(Protocol):
+class DeployPhase(Protocol):
     def forecast(self, outlook: Outlook) -> Plan: ...
 
     def run(self, session: Session, consent: Consent) -> Plan: ...

@@ -18,22 +18,24 @@ DUE = Due(within=None)
 
 
 @dataclass(frozen=True)
-class Renewal:
+class RenewalChoice:
     due: Due
     warnings: tuple[str, ...] = ()
 
 
-def choose_renewal(session: Session) -> Renewal:
+def choose_renewal(session: Session) -> RenewalChoice:
     """A CA replacement that is under way renews all certificates itself."""
     generation = session.certs.readable()
     count = _count_due(session, generation) if generation and not generation.rotation else 0
     if not (generation and count):
-        return Renewal(EXPIRED)
+        return RenewalChoice(EXPIRED)
     obstacle = why_cannot_sign(session.certs.store(), generation, session.cluster) or _why_not_kept(session)
     if not obstacle:
-        return Renewal(DUE)
+        return RenewalChoice(DUE)
     text = f"{pluralize(count, 'certificate')} due, and not renewed, because {obstacle}"
-    return Renewal(EXPIRED, (Coded("renewal-left", f"{text}: run `rotate-certs` in a folder that can"),))
+    return RenewalChoice(
+        EXPIRED, (Coded("renewal-left", f"{text}: run `rotate-certs` in a folder that can"),)
+    )
 
 
 def _why_not_kept(session: Session) -> str:

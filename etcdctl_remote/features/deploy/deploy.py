@@ -35,7 +35,7 @@ from .other_units import naming_other_units
 
 
 @dataclass(frozen=True)
-class Survey:
+class DeployBasis:
     """What a deploy plans from."""
 
     desired: DesiredState
@@ -53,26 +53,26 @@ def deploy(session: Session, consent: Consent, *, revokes: bool = True) -> Plan:
     return carry_out(session, consent, look(session), revokes=revokes)
 
 
-def look(session: Session, due: Due = EXPIRED) -> Survey:
+def look(session: Session, due: Due = EXPIRED) -> DeployBasis:
     """Prepare the certificates, with new ones for those that are `due`, and observe the hosts."""
     desired = make_ca_and_requests(session, due)
     package_check = start_in_background(package_warnings, desired.cluster, session.fleet)
-    return Survey(desired, apply.observe(session, desired), package_check.result)
+    return DeployBasis(desired, apply.observe(session, desired), package_check.result)
 
 
-def carry_out(session: Session, consent: Consent, survey: Survey, *, revokes: bool = True) -> Plan:
+def carry_out(session: Session, consent: Consent, basis: DeployBasis, *, revokes: bool = True) -> Plan:
     """Plan, check, ask and execute."""
-    desired = survey.desired
-    state = survey.state
+    desired = basis.desired
+    state = basis.state
     if enable_tls.moves_peers(desired, state):
-        return _deploy_with_move_to_tls(session, consent, desired, state, survey.package_notes())
+        return _deploy_with_move_to_tls(session, consent, desired, state, basis.package_notes())
     departures = find_departures(session, desired, state) if revokes else Departures(desired.generation)
     if departures.targets:
         desired = departures.as_planned(desired)
         state = apply.observe(session, desired)  # new lists have new paths
     desired = _fetch_binaries(session, consent, desired, state)
-    plan = with_notes(planner.plan(desired, state), session, desired, state, survey.package_notes())
-    plan = replace(departures.shown_in(plan), title=survey.title or plan.title)
+    plan = with_notes(planner.plan(desired, state), session, desired, state, basis.package_notes())
+    plan = replace(departures.shown_in(plan), title=basis.title or plan.title)
 
     def procedure(confirmed: ConfirmedSession) -> None:
         signed = departures.as_signed(desired)

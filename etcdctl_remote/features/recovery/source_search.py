@@ -37,7 +37,7 @@ Source = tuple[KeyRequest, FormerKeys]
 
 
 @dataclass(frozen=True)
-class History:
+class KeyHistory:
     """What the cluster remembers of the wanted keys."""
 
     deletions: Sequence[Deletion]
@@ -88,7 +88,7 @@ class SourceSearch:
         ways = "; ".join(filter(None, (in_history, self._name_backup(others))))
         return ways or self._give_up(others)
 
-    def _read_history(self) -> History:
+    def _read_history(self) -> KeyHistory:
         path = self.folder / "history.db"
         reporter = StageReporter(self.member.session, total=2)
         save_from_member(reporter, self.state, choose_member(self.state), path)
@@ -97,13 +97,13 @@ class SourceSearch:
             writes = (write for write in revisions if write.key in self.request.wanted)
             deletions = find_deletions(writes, self._has_backup_between)
         path.unlink()
-        return History(deletions, max(revisions.compacted, 1), revisions.current)
+        return KeyHistory(deletions, max(revisions.compacted, 1), revisions.current)
 
     def _has_backup_between(self, earlier: int, later: int) -> bool:
         """Whether time has passed. On a quiet cluster, two revisions in a row may be days apart."""
         return any(earlier <= copy.proven_revision < later for copy in self._own_backups)
 
-    def _only_likely(self, history: History) -> Deletion:
+    def _only_likely(self, history: KeyHistory) -> Deletion:
         likely = likely_deletions(history.undoable)
         if len(likely) == 1:
             return likely[0]
@@ -117,7 +117,7 @@ class SourceSearch:
         )
         raise mark_unchanged(Refused(Coded("several-deletions", message), hint, commands))
 
-    def _nothing_found(self, history: History, other_backups: Sequence[DataCopy]) -> UsageError:
+    def _nothing_found(self, history: KeyHistory, other_backups: Sequence[DataCopy]) -> UsageError:
         message = (
             f"found no deletion to undo in the cluster's history, which begins at revision {history.start}, or in a "
             "backup of this history"
@@ -130,12 +130,12 @@ class SourceSearch:
             hint = self._name_backup(other_backups) or self._give_up(self._backups)
         return mark_unchanged(UsageError(message, hint))
 
-    def _before(self, deletion: Deletion, history: History) -> Source:
+    def _before(self, deletion: Deletion, history: KeyHistory) -> Source:
         reasons = tuple(self._why_revision(deletion, history))
         request = replace(self.request, source=deletion.before, reasons=reasons)
         return request, read_former(request, self.member)
 
-    def _why_revision(self, deletion: Deletion, history: History) -> Iterator[str]:
+    def _why_revision(self, deletion: Deletion, history: KeyHistory) -> Iterator[str]:
         yield Fact(
             f"revision {deletion.before} is the cluster's history just before the last deletion: {deletion}"
         )
@@ -256,7 +256,7 @@ class SourceSearch:
         return f"{hint}; {describe_similar(wanted, self._namespaces) or 'check the spelling'}"
 
 
-def _why_backup(copy: DataCopy, history: History) -> Fact:
+def _why_backup(copy: DataCopy, history: KeyHistory) -> Fact:
     return Fact(
         f"the cluster's history begins at revision {history.start}, too late for these keys. {copy.name}, taken on "
         f"{copy.written:%Y-%m-%d at %H:%M} UTC, is its newest backup from before their deletion"
