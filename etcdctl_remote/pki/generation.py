@@ -74,6 +74,8 @@ class Due:
 
 EXPIRED = Due()
 """The default of every task: renew only expired leaves."""
+DUE = Due(within=None)
+"""What `rotate-certs` renews without flags: also the leaves in the last third of their life."""
 
 
 class State(enum.StrEnum):

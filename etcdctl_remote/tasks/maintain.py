@@ -46,6 +46,7 @@ def maintain(
     Example: `etcdctl-remote maintain -y`
     """
     from ..desired.inventory.reader import load
+    from ..features.converge.renewal import is_new_folder
     from ..features.maintain.maintain import Procedures
     from ..features.maintain.maintain import maintain as operation
     from ..features.maintain.views.report import report_document, report_text
@@ -53,6 +54,8 @@ def maintain(
 
     out = screen(output)
     path = choose_inventory(inventory)
+    cluster = load(path)
+    may_be_thrown_away = yes and is_new_folder(cluster)  # asked before the backup writes the journal
     warnings: list[str] = []
     ui = UserInterface(password=user_interface(out).password, warn=warnings.append)
     consent = _consent(out, yes=yes, dry_run=dry_run)
@@ -60,11 +63,11 @@ def maintain(
         connect=partial(open_session, path, read_policy("maintain"), ui=ui),
         back_up=partial(_back_up, path, ui),
         prune=partial(_prune, path, ui, consent),
-        renew=partial(_renew, path, ui, consent),
+        renew=partial(_renew, path, ui, consent, may_be_thrown_away=may_be_thrown_away),
         password=ui.password,
     )
     metrics_file = Path(metrics).expanduser() if metrics else None
-    report = operation(load(path), procedures, metrics_file, dry_run=dry_run)
+    report = operation(cluster, procedures, metrics_file, dry_run=dry_run)
     report.add(Coded("warning", warning) for warning in warnings)
     out.result(report_text(report, out.commands), report_document(report))
     if report.findings:
@@ -109,9 +112,10 @@ def _prune(path: Path, ui: UserInterface, consent: Consent) -> tuple[Iterable[st
     return [backup.name for _, backup in result.deleted], result.problems
 
 
-def _renew(path: Path, ui: UserInterface, consent: Consent) -> Plan:
+def _renew(path: Path, ui: UserInterface, consent: Consent, *, may_be_thrown_away: bool) -> Plan:
     from ..features.certificates.rotate import rotate
-    from ..features.maintain.due import DUE
+    from ..features.maintain.maintain import refuse_unkept_store
+    from ..pki.generation import DUE
     from .certificates import RENEWAL
     from .runner.open_session import open_session
     from .runner.parts import run_with_parts
@@ -124,13 +128,22 @@ def _renew(path: Path, ui: UserInterface, consent: Consent) -> Plan:
         policy = replace(policy, mode="read", dry_run=True)
         ui = replace(ui, skipped_checks=[])
     with open_session(path, policy, ui=ui, arguments={"yes": consent.yes}) as session:
-        consent = replace(
+
+        def show(plan: Plan) -> None:
+            consent.show(plan)
+            if may_be_thrown_away:
+                refuse_unkept_store(session)
+
+        in_session = replace(
             consent,
+            show=show,
             cluster=session.cluster.name,
             inventory=path,
             refuse_edited_inventory=session.guards.refuse_edited_inventory,
         )
-        plan = run_with_parts(session, consent, policy, partial(rotate, due=DUE))
+        plan = run_with_parts(session, in_session, policy, partial(rotate, due=DUE))
+        if plan and consent.dry_run and may_be_thrown_away:  # a dry run shows no plan
+            refuse_unkept_store(session)
         if plan.incomplete and session.journal:
             session.journal.exit = 1
     for part in ui.work_left:  # such as updating the shared store

@@ -59,6 +59,8 @@ class Guards:
     """Leaves the record of this run on the hosts. Raises if they would get a CA whose key `pki.shared` lacks."""
     before_new_ca: Callable[[], None] = lambda: None
     """Raises if the key of a new CA could not be stored in `pki.shared`, for the other operators."""
+    try_sharing: Callable[[], str] = lambda: ""
+    """Writes the store to `pki.shared` once more, and returns why that has failed; empty if it has not."""
     cannot_share_store: Callable[[], bool] = lambda: False
     """Says whether `pki.shared` has not taken the store in this run, so that the task will fail at its end."""
 

@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
+from ...desired.inventory.model import ClusterSpec
 from ...engine.session.session import Session
+from ...errors import UsageError
 from ...pki.clients import client_certificates
-from ...pki.generation import EXPIRED, Due, Generation
+from ...pki.generation import DUE, EXPIRED, Due, Generation
 from ...pki.profiles import Kind
 from ...pki.reasons import is_due
+from ...plan.journal_entries import entries, journal_path, read_lines
 from ...values.codes import Coded
 from ...values.quantities import pluralize
 from .signing import why_cannot_sign
 
-DUE = Due(within=None)
+MAY_BE_THROWN_AWAY = "this folder is new, and without `pki.shared` its store may be thrown away"
+"""A CI job may unpack the same store for each run. After a renewal, that store would be outdated for good."""
 
 
 @dataclass(frozen=True)
@@ -38,12 +43,16 @@ def choose_renewal(session: Session) -> RenewalChoice:
     )
 
 
+def is_new_folder(cluster: ClusterSpec, this_run: str = "") -> bool:
+    """Whether the journal shows no other run, as in the checkout of a CI job."""
+    with suppress(UsageError):  # tasks that write report a journal that cannot be read
+        return all(entry["run"] == this_run for entry in entries(read_lines(journal_path(cluster.source))))
+    return True
+
+
 def _why_not_kept(session: Session) -> str:
-    """A CI job may unpack the same store for each run. After a renewal, that store would be outdated for good."""
-    this_run = session.journal.run if session.journal else ""
-    if session.cluster.pki.shared or any(entry["run"] != this_run for entry in session.past_entries()):
-        return ""
-    return "this folder is new, and without `pki.shared` its store may be thrown away"
+    is_new = is_new_folder(session.cluster, session.journal.run if session.journal else "")
+    return MAY_BE_THROWN_AWAY if is_new and not session.cluster.pki.shared else ""
 
 
 def _count_due(session: Session, generation: Generation) -> int:

@@ -6,14 +6,12 @@ from ...desired.inventory.abilities import has_store
 from ...engine.session.session import Session
 from ...errors import Problem
 from ...observed.certificates.report_model import APPLICATION, CertReport, Row, Validity
-from ...pki.generation import Due
+from ...pki.generation import DUE
 from ...pki.profiles import Kind
 from ...pki.reasons import is_due
 from ..backups.list import Listings
 
 BACKUPS_WITHIN_MAX_AGE = 4
-DUE = Due(within=None)
-"""What `rotate-certs` renews without flags."""
 _LEFT_BY_RENEWAL = frozenset({Validity.DIFFERS_FROM_LAPTOP, Validity.NOT_LOADED, Validity.EXPIRED})
 """The verdicts on a host that a renewal has missed, because the host was down or the run was killed."""
 

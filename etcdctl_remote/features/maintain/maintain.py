@@ -3,6 +3,7 @@
 Dangers, and what is done about them:
 
 - Nobody watches. So no plan may stop a member or have a danger, not even at a terminal: see `refuse_harm`.
+- A new folder may be thrown away after the run, and with it the renewed store: see `refuse_unkept_store`.
 - One broken part, such as a full location, could starve the others for months. Each part runs whatever the others did.
 - A mail every hour teaches people to ignore it. A held lock is no finding, until a certificate is near its end.
 
@@ -32,6 +33,7 @@ from ..backups.list import Listings, StoreListing
 from ..backups.locations.open import Ask, open_backup_stores
 from ..certificates import metrics
 from ..certificates.list import certs
+from ..converge.renewal import MAY_BE_THROWN_AWAY
 from ..status.report import Status
 from ..status.status import status
 from . import due, findings
@@ -131,6 +133,16 @@ def refuse_harm(plan: Plan) -> None:
         raise Refused(
             f"it needs a person: {'; '.join(harm)}", "run `rotate-certs`, which shows its plan and asks"
         )
+
+
+def refuse_unkept_store(session: Session) -> None:
+    """Refuse a renewal in a new folder, unless `pki.shared` takes the store. If the folder lasts, its next run renews."""
+    if not session.cluster.pki.shared:
+        hint = "if it is thrown away, set `pki.shared`, or run `rotate-certs` in a folder that is kept"
+        raise Refused(Coded("renewal-left", MAY_BE_THROWN_AWAY), hint)
+    if failure := session.guards.try_sharing():
+        message = f"this folder is new, and its store cannot be shared: {failure}"
+        raise Refused(Coded("renewal-left", message), "remove the cause; the next run then renews")
 
 
 def _look(run: Procedures) -> _Look:

@@ -101,16 +101,20 @@ class Recorder:
             record_change=self.before_steps,
             before_stage=self.before_stage,
             before_new_ca=self.before_new_ca,
+            try_sharing=self.try_sharing,
             cannot_share_store=lambda: bool(self._share_failure),
         )
         return replace(self._session, guards=guards)
 
     def before_new_ca(self) -> None:
         """Refuse unless the shared location takes a file now, so that a refusal leaves no new CA in the store."""
-        if self._shares and not self._policy.unshared:  # no `--unshared` was given
+        if not self._policy.unshared and (failure := self.try_sharing()):  # no `--unshared` was given
+            raise mark_unchanged(ca_keys.unshared_refusal(self._policy, failure))
+
+    def try_sharing(self) -> str:
+        if self._shares:
             self._update(again=True)
-            if self._share_failure:
-                raise mark_unchanged(ca_keys.unshared_refusal(self._policy, self._share_failure))
+        return self._share_failure
 
     def before_steps(self) -> None:
         """Share the store and write the record. This runs before each part of a confirmed plan."""

@@ -17,6 +17,7 @@ from etcdctl_remote.tasks.runner import checked_session
 from tests import exit_codes
 from tests.simulation.passing_time import deployed_calendar
 from tests.simulation.terminal import Answer
+from tests.unit.features.converge.commits import check_out, share
 
 pytestmark = pytest.mark.slow
 
@@ -59,6 +60,17 @@ def codes(site, flags=""):
     found = [finding["code"] for finding in answer.json()["findings"]]
     assert answer.code == (exit_codes.FAILED if found else 0), answer
     return found
+
+
+def fill(full, monkeypatch):
+    put = folder.Folder.put
+
+    def put_unless_full(location, name, source, sent):
+        if location.path.resolve() == full.resolve():
+            raise folder.write_error(location.path / name, OSError(errno.ENOSPC, "No space left on device"))
+        put(location, name, source, sent)
+
+    monkeypatch.setattr(folder.Folder, "put", put_unless_full)
 
 
 def newest_of_periods(times, period, count):
@@ -156,14 +168,7 @@ def test_a_full_location_is_named_at_once_and_stops_nothing_else(tmp_path, monke
     full = tmp_path / "full"
     site = deployed_calendar(tmp_path, monkeypatch, f"backup: {{to: [{full}, backups], keep: {{last: 1}}}}\n")
     assert site.cron() == SILENCE
-    put = folder.Folder.put
-
-    def put_unless_full(location, name, source, sent):
-        if location.path == full:
-            raise folder.write_error(location.path / name, OSError(errno.ENOSPC, "No space left on device"))
-        put(location, name, source, sent)
-
-    monkeypatch.setattr(folder.Folder, "put", put_unless_full)
+    fill(full, monkeypatch)
     site.wait(hours=7)
     answer = site.cron()
     assert answer.code == exit_codes.FAILED
@@ -250,3 +255,31 @@ def test_with_pki_in_a_folder_without_a_store_saves_the_data_and_exits_1(tmp_pat
 def test_metrics_that_cannot_be_written_do_not_stop_the_backup(site, tmp_path):
     assert codes(site, f"--metrics {tmp_path}/missing/etcd.prom") == ["usage"]
     assert len(backups(site)) == 1
+
+
+def test_a_store_that_may_be_thrown_away_is_renewed_only_once_the_folder_has_lasted(site):
+    site.wait(days=300)
+    before = expiries(site)
+    for flags in ("-n", "", ""):
+        check_out(site.terminal, keep_store=True)
+        assert codes(site, flags) == ["renewal-left"]
+        assert expiries(site) == before
+        site.wait(hours=7)
+    assert site.cron() == SILENCE
+    assert min(expiries(site)) - site.now > timedelta(days=300)
+
+
+def test_a_new_checkout_renews_only_what_it_can_share(site, monkeypatch):
+    share(site.terminal)
+    site.wait(days=300)
+    before = expiries(site)
+    with monkeypatch.context() as patch:
+        fill(site.terminal.folder.parent / "shared", patch)
+        check_out(site.terminal)
+        assert "renewal-left" in codes(site)
+    assert expiries(site) == before
+
+    site.wait(hours=1)
+    check_out(site.terminal)
+    assert site.cron() == SILENCE
+    assert min(expiries(site)) - site.now > timedelta(days=300)
