@@ -62,8 +62,13 @@ def likely_deletions(oldest_first: Sequence[Deletion]) -> list[Deletion]:
     The last one counts even if its keys are back. Otherwise each further run would undo an older deletion.
     """
     *earlier, last = oldest_first
-    rivals = (deletion for deletion in earlier if 2 * deletion.missing > last.size)
+    rivals = (deletion for deletion in earlier if is_rival(deletion.missing, last.size))
     return [last, *sorted(rivals, key=lambda deletion: deletion.missing, reverse=True)]
+
+
+def is_rival(missing: int, size_of_last: int) -> bool:
+    """Whether an earlier deletion, of which so many keys are missing, is as likely meant as the last one."""
+    return 2 * missing > size_of_last
 
 
 def is_lasting(entry: KeyValue) -> bool:

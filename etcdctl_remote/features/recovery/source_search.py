@@ -8,14 +8,15 @@ from __future__ import annotations
 
 import shutil
 import sys
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
 
 from ...engine.session.progress import StageReporter, single_stage
 from ...errors import Problem, Refused, UsageError, mark_unchanged
-from ...etcd.files.revisions import Revisions
+from ...etcd.files.revisions import Revision, Revisions
 from ...observed.data.copies import CopyKind, DataCopy, rank, written_at
 from ...observed.data.keys import Selection
 from ...observed.state import ClusterState
@@ -25,7 +26,7 @@ from ...values.codes import Coded
 from ...values.quantities import pluralize
 from ..backups.backup_copies import fetch_copy, list_backups
 from ..backups.source import choose_member, save_from_member
-from .deletions import Deletion, find_deletions, is_lasting, likely_deletions
+from .deletions import Deletion, find_deletions, is_lasting, is_rival, likely_deletions
 from .key_source import FormerKeys, KeyReader, KeyRequest, TooManyKeys, digests, read_former
 from .kubernetes.source_checks import active_namespaces, describe_similar, namespace_names
 
@@ -46,6 +47,8 @@ class KeyHistory:
     """The oldest revision that is not compacted."""
     end: int
     """The present revision."""
+    keys: Set[bytes]
+    """The keys that have existed at any of these revisions."""
 
     @property
     def undoable(self) -> list[Deletion]:
@@ -70,12 +73,14 @@ class SourceSearch:
         history = self._read_history()
         last = history.deletions[-1] if history.deletions else None
         if last and last in history.undoable:
-            return self._before(self._only_likely(history), history)
+            source = self._before(self._only_likely(history), history)
+            return self._compare_with_backup(source, last.size, history, history.start)
         # A deletion that ends before the history begins is only a mark that a finalizer holds, perhaps for months.
         own = self._backups_up_to(last.before if last and last.last > history.start else history.end)
         for copy, (request, former) in self._look_into(own):
-            if self._has_lost_keys(copy, former):
-                return replace(request, reasons=(_why_backup(copy, history),)), former
+            if lost := self._count_lost_keys(copy, former):
+                source = replace(request, reasons=(_why_backup(copy, history),)), former
+                return self._compare_with_backup(source, lost, history, copy.proven_revision)
         raise self._nothing_found(history, [copy for copy in self._backups if copy not in own])
 
     def advise(self, former: FormerKeys) -> str:
@@ -92,12 +97,20 @@ class SourceSearch:
         path = self.folder / "history.db"
         reporter = StageReporter(self.member.session, total=2)
         save_from_member(reporter, self.state, choose_member(self.state), path)
+        keys: set[bytes] = set()
+
+        def wanted_writes(writes: Iterable[Revision]) -> Iterator[Revision]:
+            for write in writes:
+                if write.key in self.request.wanted:
+                    if not write.deleted:
+                        keys.add(write.key)
+                    yield write
+
         with reporter.stage("look for deletions"):
             revisions = Revisions(path)
-            writes = (write for write in revisions if write.key in self.request.wanted)
-            deletions = find_deletions(writes, self._has_backup_between)
+            deletions = find_deletions(wanted_writes(revisions), self._has_backup_between)
         path.unlink()
-        return KeyHistory(deletions, max(revisions.compacted, 1), revisions.current)
+        return KeyHistory(deletions, max(revisions.compacted, 1), revisions.current, keys)
 
     def _has_backup_between(self, earlier: int, later: int) -> bool:
         """Whether time has passed. On a quiet cluster, two revisions in a row may be days apart."""
@@ -112,10 +125,28 @@ class SourceSearch:
         if len(likely) > len(listed):
             message += ". These are the last and the largest"
         commands = {str(deletion): self.request.command(deletion.before) for deletion in listed}
-        hint = (
-            "run one of these. Each brings back all missing keys that its revision has; add `-n` to see them"
-        )
-        raise mark_unchanged(Refused(Coded("several-deletions", message), hint, commands))
+        raise _several_deletions(message, commands)
+
+    def _compare_with_backup(self, source: Source, size: int, history: KeyHistory, revision: int) -> Source:
+        """Look into the last backup before `revision`: a routine deletion of `size` keys may have followed the mistake."""
+        request, former = source
+        with suppress(TooManyKeys):  # the source itself can be restored
+            for copy, (_, older) in self._look_into(self._backups_up_to(revision - 1)[:1]):
+                gone = older.entries.keys() - former.entries.keys() - history.keys
+                missing = sum(is_lasting(older.entries[key]) for key in gone)
+                count = pluralize(missing, "key")
+                command = self.request.command(copy.name)
+                if is_rival(missing, size):
+                    last = request.source if isinstance(request.source, int) else request.origin
+                    commands = {
+                        f"{pluralize(size, 'key')} after {request.origin}": self.request.command(last),
+                        f"{count} after {copy.name}": command,
+                    }
+                    raise _several_deletions("the history and the backups show 2 likely deletions", commands)
+                if missing:
+                    note = f"deletions before the history begins are not undone ({count}). For them, run {command}"
+                    request = replace(request, reasons=(*request.reasons, note))
+        return request, former
 
     def _nothing_found(self, history: KeyHistory, other_backups: Sequence[DataCopy]) -> UsageError:
         message = (
@@ -215,11 +246,11 @@ class SourceSearch:
             return bool(former.entries)
         return untrusted.key(wanted.name) in active_namespaces(former)
 
-    def _has_lost_keys(self, backup: DataCopy, former: FormerKeys) -> bool:
-        """Whether keys were deleted after a backup. They may be back: a second run must not go on to older backups."""
+    def _count_lost_keys(self, backup: DataCopy, former: FormerKeys) -> int:
+        """Count the keys deleted after a backup. They may be back: a second run must not go on to older backups."""
         present = digests(self.member.read(former.selection))
         kept = {key for key, entry in present.items() if entry.created <= backup.proven_revision}
-        return any(key not in kept and is_lasting(entry) for key, entry in former.entries.items())
+        return sum(key not in kept and is_lasting(entry) for key, entry in former.entries.items())
 
     def _name_revision(self) -> str:
         try:
@@ -254,6 +285,11 @@ class SourceSearch:
         if untrusted.key(wanted.name) in self._namespaces:
             return hint
         return f"{hint}; {describe_similar(wanted, self._namespaces) or 'check the spelling'}"
+
+
+def _several_deletions(message: str, commands: Mapping[str, str]) -> Refused:
+    hint = "run one of these. Each brings back all missing keys that its source has; add `-n` to see them"
+    return mark_unchanged(Refused(Coded("several-deletions", message), hint, commands))
 
 
 def _why_backup(copy: DataCopy, history: KeyHistory) -> Fact:

@@ -284,3 +284,35 @@ def test_a_misspelled_namespace_gets_similar_names(kube):
     with pytest.raises(UsageError) as caught:
         kube.restore(CHOOSE, "shpo")
     assert caught.value.hint.endswith("similar names: shop")
+
+
+@pytest.mark.parametrize("both_compacted", [False, True])
+def test_a_small_deletion_does_not_hide_a_large_one_that_is_compacted(kube, both_compacted):
+    put(kube, "abcx")
+    full = kube.backup()
+    delete(kube, "abc")
+    write_elsewhere(kube, 1)
+    kube.etcd.compact()
+    later = kube.backup()
+    delete(kube, "x")
+    if both_compacted:
+        write_elsewhere(kube, 1)
+        kube.etcd.compact()
+    error = failure(kube, kind=Refused)
+    assert error.code == "several-deletions"
+    assert list(error.hosts.values()) == [
+        f"`restore {f'--from {later.name}' if both_compacted else '--revision 4'} --prefix /app/`",
+        f"`restore --from {full.name} --prefix /app/`",
+    ]
+
+
+def test_a_series_whose_start_is_compacted_names_the_backup_with_the_first_keys(kube):
+    put(kube, "abcd")
+    full = kube.backup()
+    delete(kube, "a")
+    kube.etcd.compact()
+    for name in "bcd":
+        delete(kube, name)
+    notes = "\n".join(restore(kube).notes)
+    assert sorted(app(kube)) == list("bcd")
+    assert f"are not undone (1 key). For them, run `restore --from {full.name} --prefix /app/`" in notes
