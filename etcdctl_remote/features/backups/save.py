@@ -44,6 +44,7 @@ from ...local.disk import hold_lock
 from ...observed.data.v2_store import HOLDS_NO_V2, is_v2_on
 from ...observed.state import ClusterState
 from ...pki.archive import StoreArchive, pack, tree
+from ...pki.history import AUTHORITIES
 from ...pki.keyring import decrypt, encrypt, read_identities
 from ...pki.store import Store
 from ...plan.events import BackupStored
@@ -112,7 +113,7 @@ def backup(
         fell_from, losses = _find_loss(session, state, baselines, newer)
         manifest = replace(manifest, fell_from=fell_from)
         problems = (*losses, *problems)
-    pki, pki_problems = _seal_if_wanted(cluster, request)
+    pki, pki_problems = _seal_if_wanted(session, request)
     saved = publish(reporter, stores, manifest, snapshot, pki)
     if saved.stored_in and (baseline := baseline_of(cluster, saved.manifest)):
         session.record_event(baseline)
@@ -134,12 +135,19 @@ def backup(
     )
 
 
-def _seal_if_wanted(cluster: ClusterSpec, request: BackupRequest) -> tuple[bytes, list[Coded]]:
+def _seal_if_wanted(session: Session, request: BackupRequest) -> tuple[bytes, list[Coded]]:
     """Follow `backup.with_pki`. A folder without a certificate store must still save the data."""
-    if request.pki or not cluster.backup.with_pki:
+    if request.pki or not session.cluster.backup.with_pki:
         return request.pki, []
+    if (
+        AUTHORITIES in session.access.outdated_parts
+    ):  # pruning would keep this copy in place of one with the new keys
+        lack = Coded(
+            "store-outdated", "the backup lacks the certificate store: another folder has replaced the CAs"
+        )
+        return b"", [lack.with_fix("`status` says how to catch up", ". ")]
     try:
-        return seal_pki(cluster), []
+        return seal_pki(session.cluster), []
     except Problem as problem:
         lack = Coded("store-missing", f"the backup lacks the certificate store: {problem.message}")
         return b"", [lack.with_fix("`status` says how to get the store", ". ")]
