@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from ..console.terminal.output import Output
     from ..engine.session.consent import Consent
     from ..errors import Problem
+    from ..features.backups.publish import SavedBackup
     from ..plan.step import Plan
 
 
@@ -87,12 +88,11 @@ def _consent(out: Output, *, yes: bool, dry_run: bool) -> Consent:
     return replace(usual, show=show)
 
 
-def _back_up(path: Path, ui: UserInterface) -> tuple[str, Iterable[Coded]]:
+def _back_up(path: Path, ui: UserInterface) -> SavedBackup:
     from ..features.backups.save import BackupRequest
     from .backups import take_backup
 
-    saved = take_backup(path, ui, BackupRequest())
-    return saved.manifest.name if saved.stored_in else "", saved.problems
+    return take_backup(path, ui, BackupRequest())
 
 
 def _prune(path: Path, ui: UserInterface, consent: Consent) -> tuple[Iterable[str], Iterable[Problem]]:

@@ -44,6 +44,11 @@ def known_backups(cluster: ClusterSpec, now: datetime) -> list[KnownBackup]:
     return backups
 
 
+def has_stored_before(cluster: ClusterSpec) -> bool:
+    """Whether the journal has a backup."""
+    return any(_in_journal(cluster))
+
+
 def is_elsewhere(cluster: ClusterSpec, location: str) -> bool:
     """Whether a location outlives the inventory's folder."""
     return is_address(location) or not Path(location).resolve().is_relative_to(

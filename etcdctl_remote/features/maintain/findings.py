@@ -96,6 +96,13 @@ def _with_code(verdict: Validity, problem: str) -> Coded:
             return Coded("wrong-certificate", problem)
 
 
+def about_created_folders(folders: Iterable[str]) -> Iterator[Coded]:
+    """Name the locations that were missing, although this is not the first backup."""
+    for folder in folders:
+        problem = Coded("disk-unmounted", f"the backup location {folder} was missing, and was created")
+        yield problem.with_fix("If you expected a disk or share there, it is not mounted", ". ")
+
+
 def about_backups(listings: Listings, *, backup_follows: bool) -> Iterator[Coded]:
     """Judge each location. `backup_follows` is for a dry run, whose real run would end the lateness."""
     for place in listings.places:

@@ -29,8 +29,10 @@ from ...plan.permit import dangers, stops
 from ...plan.step import Plan
 from ...values.codes import Coded
 from ..backups import list as backups
+from ..backups.known import has_stored_before
 from ..backups.list import Listings, StoreListing
 from ..backups.locations.open import Ask, open_backup_stores
+from ..backups.publish import SavedBackup
 from ..certificates import metrics
 from ..certificates.list import certs
 from ..converge.renewal import MAY_BE_THROWN_AWAY
@@ -45,8 +47,7 @@ class Procedures:
 
     connect: Callable[[], AbstractContextManager[Session]]
     """Opens a session that only reads."""
-    back_up: Callable[[], tuple[str, Iterable[Coded]]]
-    """Returns the name of the stored backup, or "", and what went wrong."""
+    back_up: Callable[[], SavedBackup]
     prune: Callable[[], tuple[Iterable[str], Iterable[Problem]]]
     """Returns the names of the deleted backups, and what went wrong."""
     renew: Callable[[], Plan]
@@ -105,7 +106,7 @@ def maintain(cluster: ClusterSpec, run: Procedures, metrics_file: Path | None, *
 
     report.backup_due = due.is_backup_due(listings)
     if report.backup_due and not dry_run:
-        _back_up(report, run)
+        _back_up(cluster, report, run)
         listings = _list_backups(cluster, run)
     if dry_run:
         report.deleted = [backup.name for place in listings.places for backup in place.to_delete]
@@ -166,10 +167,14 @@ def _list_backups(cluster: ClusterSpec, run: Procedures) -> Listings:
         return Listings(cluster.name, now, cluster.backup.max_age, places)
 
 
-def _back_up(report: Report, run: Procedures) -> None:
+def _back_up(cluster: ClusterSpec, report: Report, run: Procedures) -> None:
+    expects_folders = has_stored_before(cluster)
     with report.attempt("the backup"):
-        report.backup, problems = run.back_up()
-        report.add(problems)
+        saved = run.back_up()
+        report.backup = saved.manifest.name if saved.stored_in else ""
+        report.add(saved.problems)
+        if expects_folders:
+            report.add(findings.about_created_folders(saved.created_folders))
 
 
 def _prune(report: Report, run: Procedures) -> None:

@@ -283,3 +283,31 @@ def test_a_new_checkout_renews_only_what_it_can_share(site, monkeypatch):
     check_out(site.terminal)
     assert site.cron() == SILENCE
     assert min(expiries(site)) - site.now > timedelta(days=300)
+
+
+def test_a_store_with_replaced_cas_does_not_push_out_the_copy_of_the_new_keys(tmp_path, monkeypatch):
+    keep_one = "keep: {last: 1, daily: 0, weekly: 0, monthly: 0}"
+    site = deployed_calendar(tmp_path, monkeypatch, WITH_PKI.replace("true", f"true, {keep_one}"))
+    store = site.terminal.folder / "certs"
+    old_store = shutil.copytree(store, tmp_path / "old", symlinks=True)
+    site.terminal.must("rotate-certs --ca")
+    assert site.cron() == SILENCE
+    with_new_keys = list(site.terminal.folder.glob("backups/*.pki.age"))
+
+    shutil.rmtree(store)
+    old_store.rename(store)
+    site.wait(hours=7)
+    assert "store-outdated" in codes(site)
+    assert list(site.terminal.folder.glob("backups/*.pki.age")) == with_new_keys
+    assert len(backups(site)) == 2
+
+
+def test_a_share_that_is_no_longer_mounted_is_named(tmp_path, monkeypatch):
+    location = tmp_path / "mounted"
+    site = deployed_calendar(tmp_path, monkeypatch, f"backup: {{to: [{location}]}}\n")
+    assert site.cron() == SILENCE
+    location.rename(tmp_path / "away")
+    site.wait(hours=1)
+    answer = site.cron()
+    assert answer.code == exit_codes.FAILED
+    assert "not mounted" in answer.out
