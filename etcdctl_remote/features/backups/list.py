@@ -21,7 +21,7 @@ from .stored.listing import Listing, read_listing
 from .stored.losses import describe_fewer_keys, recent_losses
 from .stored.manifest import Manifest
 from .stored.marks import find_marks, since_acceptance
-from .stored.provenance import read_provenance
+from .stored.provenance import Provenance, read_provenance
 from .stored.retention import Decision, decide_retention
 
 _HELP = {
@@ -132,14 +132,19 @@ class Listings:
 
 
 def read_listings(
-    cluster: ClusterSpec, stores: Iterable[BackupStore], now: datetime, *, check_files: bool = False
+    cluster: ClusterSpec,
+    stores: Iterable[BackupStore],
+    now: datetime,
+    *,
+    check_files: bool = False,
+    provenance: Provenance | None = None,
 ) -> Listings:
     """Read all stores in parallel. One that does not respond does not hide the others.
 
     A caller that deletes backups must pass `check_files`, so that a damaged backup is not kept in place of a sound one.
     """
     stores_by_url = {store.url: store for store in stores}
-    provenance = read_provenance(cluster)
+    provenance = provenance or read_provenance(cluster)
 
     def read(store: BackupStore) -> StoreListing:
         listing = read_listing(store, cluster.name, provenance)

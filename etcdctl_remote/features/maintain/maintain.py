@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 
 from ...desired.inventory.model import ClusterSpec
@@ -33,6 +34,7 @@ from ..backups.known import has_stored_before
 from ..backups.list import Listings, StoreListing
 from ..backups.locations.open import Ask, open_backup_stores
 from ..backups.publish import SavedBackup
+from ..backups.stored.provenance import Provenance, read_provenance
 from ..certificates import metrics
 from ..certificates.list import certs
 from ..converge.renewal import MAY_BE_THROWN_AWAY
@@ -100,19 +102,21 @@ class _Look:
 
 def maintain(cluster: ClusterSpec, run: Procedures, metrics_file: Path | None, *, dry_run: bool) -> Report:
     report = Report(cluster.name, dry_run)
-    listing = start_in_background(_list_backups, cluster, run)
+    # Read once: the backup may create a signing key, by which no earlier backup would count, and no loss would show.
+    list_backups = partial(_list_backups, cluster, run, read_provenance(cluster))
+    listing = start_in_background(list_backups)
     look = _look(run)
     listings = listing.result()
 
     report.backup_due = due.is_backup_due(listings)
     if report.backup_due and not dry_run:
         _back_up(cluster, report, run)
-        listings = _list_backups(cluster, run)
+        listings = list_backups()
     if dry_run:
         report.deleted = [backup.name for place in listings.places for backup in place.to_delete]
     elif any(place.to_delete for place in listings.places):
         _prune(report, run)
-        listings = _list_backups(cluster, run)
+        listings = list_backups()
     if look.renewal_due:
         _renew(report, run)
         look = look if dry_run or report.renewal_waits else _look(run)
@@ -158,10 +162,12 @@ def _look(run: Procedures) -> _Look:
     return look
 
 
-def _list_backups(cluster: ClusterSpec, run: Procedures) -> Listings:
+def _list_backups(cluster: ClusterSpec, run: Procedures, provenance: Provenance) -> Listings:
     now = datetime.now(UTC)
     try:
-        return backups.read_listings(cluster, open_backup_stores(cluster, run.password), now)
+        return backups.read_listings(
+            cluster, open_backup_stores(cluster, run.password), now, provenance=provenance
+        )
     except Problem as problem:  # such as missing credentials
         places = tuple(StoreListing(url, problem=problem) for url in cluster.backup.to)
         return Listings(cluster.name, now, cluster.backup.max_age, places)

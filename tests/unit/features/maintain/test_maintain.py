@@ -13,6 +13,7 @@ from cryptography import x509
 
 from etcdctl_remote.errors import Locked
 from etcdctl_remote.features.backups.locations import folder
+from etcdctl_remote.pki import backup_key
 from etcdctl_remote.tasks.runner import checked_session
 from tests import exit_codes
 from tests.simulation.passing_time import deployed_calendar
@@ -311,3 +312,14 @@ def test_a_share_that_is_no_longer_mounted_is_named(tmp_path, monkeypatch):
     answer = site.cron()
     assert answer.code == exit_codes.FAILED
     assert "not mounted" in answer.out
+
+
+def test_lost_keys_are_named_although_each_checkout_makes_its_own_signing_key(site):
+    """That is so for an attached cluster, whose store has nothing else."""
+    assert site.cron() == SILENCE
+    site.keys = 3
+    for _ in range(2):
+        site.wait(hours=7)
+        check_out(site.terminal, keep_store=True)
+        (site.terminal.folder / "certs/demo" / backup_key.FILE).unlink()
+        assert codes(site) == ["fewer-keys"]
