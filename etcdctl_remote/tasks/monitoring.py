@@ -44,7 +44,7 @@ def monitoring(context: Context, out: str = "", inventory: str = "", output: str
         "→ copy the folder to Prometheus, or add job and rules to its configuration; import the dashboard in Grafana"
     )
     lines.append(
-        "→ the metrics of backups and certificates come from `maintain -y --metrics FILE` in cron. "
+        "→ the metrics of backups and certificates come from `maintain --metrics FILE` in cron. "
         "Name a .prom file of node_exporter's textfile collector, and let Prometheus scrape it; alerts fire until then"
     )
     terminal.result("\n".join(lines), {"folder": str(written.folder), "files": list(written.names)})

@@ -13,6 +13,7 @@ from ...errors import Refused
 from ...etcd.api.responses import DENIAL
 from ...local.spool import refuse_full
 from ...observed.health import LAG
+from ...observed.host.unit_state import Client
 from ...observed.member import auth
 from ...observed.state import ClusterState
 from ...plan.quorum_view import quorum_view
@@ -101,16 +102,18 @@ def _auth_refusal(nodes: Sequence[str], denials: Mapping[str, str], etcdctl: str
 
 
 def save_from_member(
-    reporter: StageReporter, state: ClusterState, node: str, path: Path
+    reporter: StageReporter, state: ClusterState, node: str, path: Path, client: Client | None = None
 ) -> DownloadedSnapshot:
-    """Save the snapshot of a member that serves."""
+    """Save the snapshot of a member that serves. It is reached as usual, or else by `client`."""
     session = reporter.session
     config = state.installed[node]
     status = state.endpoints[node]
     refuse_full(path.parent, status.db_size)
     with reporter.stage("save a snapshot", node, status.db_size) as sent:
         try:
-            sums = snapshot.fetch(session.fleet.hosts[node], config.client, path, sent, status.db_size)
+            sums = snapshot.fetch(
+                session.fleet.hosts[node], client or config.client, path, sent, status.db_size
+            )
         except snapshot.Incomplete as error:
             if not (denial := DENIAL.search(error.why)):
                 raise

@@ -14,7 +14,7 @@ from ...pki.generation import Due
 from ...plan.step import Plan
 from . import phases
 from .gap import Gap
-from .phases import Leave, Outlook, DeployPhase
+from .phases import DeployPhase, Leave, Outlook
 from .starting_point import first_outlook
 from .title import count_settings, title
 

@@ -13,12 +13,15 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
+from typing import cast
 
 from ...engine.session.progress import StageReporter, single_stage
 from ...errors import Problem, Refused, UsageError, mark_unchanged
+from ...etcd.api.grpc import Grpc
 from ...etcd.files.revisions import Revision, Revisions
 from ...observed.data.copies import CopyKind, DataCopy, rank, written_at
 from ...observed.data.keys import Selection
+from ...observed.host.unit_state import Connect
 from ...observed.state import ClusterState
 from ...plan.step import Fact
 from ...values import untrusted
@@ -96,7 +99,8 @@ class SourceSearch:
     def _read_history(self) -> KeyHistory:
         path = self.folder / "history.db"
         reporter = StageReporter(self.member.session, total=2)
-        save_from_member(reporter, self.state, choose_member(self.state), path)
+        source = replace(self.member, node=choose_member(self.state))
+        save_from_member(reporter, self.state, source.node, path, _client_in_dry_run(source))
         keys: set[bytes] = set()
 
         def wanted_writes(writes: Iterable[Revision]) -> Iterator[Revision]:
@@ -285,6 +289,13 @@ class SourceSearch:
         if untrusted.key(wanted.name) in self._namespaces:
             return hint
         return f"{hint}; {describe_similar(wanted, self._namespaces) or 'check the spelling'}"
+
+
+def _client_in_dry_run(member: KeyReader) -> Connect | None:
+    """etcdctl compresses a snapshot, but needs a temporary directory on the host. So a dry run uses etcd's API."""
+    if member.session.ui.skipped_checks is None:  # only a dry run collects them
+        return None
+    return lambda host, seconds: cast(Grpc, member.connect())
 
 
 def _several_deletions(message: str, commands: Mapping[str, str]) -> Refused:

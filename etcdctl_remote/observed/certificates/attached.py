@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
-from datetime import timedelta
 
 from ...values.codes import Coded
+from ..health import EXPIRY_WINDOW
 from .leaf_checks import date_flaws
 from .on_node import OwnersCertificate
 from .report_model import CLIENT_CA, DISK, PEER_CA, Flaw, Row, Survey, Validity, worst_first
 from .verification import anchors, has_namesake, usual_bundle
-
-EXPIRY_WINDOW = timedelta(days=30)
-"""When a certificate counts as expiring. The cluster's owner may renew late, as kubeadm does with each upgrade."""
 
 
 def rows(survey: Survey) -> Iterator[Row]:

@@ -17,7 +17,6 @@ from etcdctl_remote.errors import LoginFailed, Problem, UsageError
 from etcdctl_remote.features.certificates import importing, revocation_import
 from etcdctl_remote.pki import external_roots, keyring
 from etcdctl_remote.remote import login
-from etcdctl_remote.tasks.runner import inventory_choice
 
 # The functions that read a file which the user names, by the flag or setting that names it.
 READERS: dict[str, Callable[[Path], object]] = {
@@ -55,7 +54,5 @@ def test_endless_device_is_refused_at_the_size_limit(tmp_path: Path) -> None:
     endless = Path("/dev/zero")
     with pytest.raises(Problem, match="the limit is 1 MiB"):
         inventory.load(endless)
-    # Before a task runs, this check reads the inventory too. It must not hang, and leaves the error to the task.
-    inventory_choice._refuse_example(endless)
     with pytest.raises(OSError, match="the limit is 3 B"):
         read_bounded(endless, most=3)

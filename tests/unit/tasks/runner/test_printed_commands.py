@@ -46,6 +46,7 @@ SAMPLES = {
     "--import": "inventory.yaml,inventory.yaml",
     "--keep": "7",
     "--key": "/app/config",
+    "--metrics": "etcd.prom",
     "--name": "n2",
     "--namespace": "shop",
     "--node": "n2",
