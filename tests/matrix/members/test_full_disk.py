@@ -23,6 +23,11 @@ from tests.waiting import until
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
+TAKE_ROOM_OF_BLOCKED_SNAPSHOTS = (
+    f"truncate -c -s 0 {DATA}/member/snap/tmp*; cat /dev/zero >>{DATA}/{faults.BALLAST} 2>/dev/null || true"
+)
+"""Each blocked attempt holds a part of the snapshot until it times out. Together they would free room for a whole one."""
+
 
 def test_a_learner_with_a_full_disk_ends_the_wait_and_joins_once_there_is_room(lab_factory):
     lab = lab_factory(nodes=4, disks={DATA: 600})
@@ -37,6 +42,7 @@ def test_a_learner_with_a_full_disk_ends_the_wait_and_joins_once_there_is_room(l
     with without_snapshot(fourth):
         until(lambda: execute(fourth, LOG_MADE))  # the learner has allocated its log
         faults.fill(fourth, DATA)
+        execute(fourth, TAKE_ROOM_OF_BLOCKED_SNAPSHOTS)
     done = drive.finish(adding)
     assert done.code == exit_codes.FAILED, done
     drive.assert_line(done, f"the disk {DATA} on n4 is full")
