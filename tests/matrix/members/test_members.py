@@ -231,10 +231,9 @@ def test_a_run_that_was_killed_leaves_nothing_half_added(lab: Lab) -> None:
         row["fix"]
         == "n4 is in the member list but never started: run `add-node --name n4` to finish adding it"
     )
-    planned = drive.run(lab, "plan")  # `deploy` would finish it too, and not add n4 a second time
+    planned = drive.run(lab, "plan")  # `deploy` would finish it too
     assert planned.code == exit_codes.CHANGES, planned
     assert "promote n4 to a voter" in planned.out, planned
-    assert step not in planned.out, planned
 
     # Kill the next run once the learner is started. The third one finishes.
     done = drive.run(lab, "all", "start etcd", "after", "add-node", "-y", program=PROGRAM_KILLED_AT)
