@@ -7,7 +7,7 @@ from pathlib import Path
 
 from ...engine.session import prometheus
 from ...engine.session.prometheus import Sample
-from ...observed.certificates.report_model import MILD, CertReport, Row
+from ...observed.certificates.report_model import MILD, CertReport, Row, Validity
 
 _HELP = {
     "certificate_not_after_timestamp_seconds": "When the certificate seen at this place expires.",
@@ -30,6 +30,8 @@ def exposition(report: CertReport) -> str:
 def _samples(report: CertReport) -> Iterator[Sample]:
     for row in report.rows:
         if row.is_withdrawn:  # revoked or retired
+            continue
+        if row.verdict is Validity.NOT_SEEN:  # a member that is down has an alert of its own
             continue
         kind = "ca" if row.authority else "certificate"
         if row.leaf:

@@ -100,17 +100,19 @@ class TryVersion:
 @dataclass(frozen=True)
 class Leave:
     name: str
+    at: datetime = field(default_factory=lambda: datetime.now(UTC))
+    """The data is moved aside under the name that the plan has shown."""
 
     def forecast(self, outlook: Outlook) -> Plan:
         target = find(outlook.cluster, outlook.state, self.name)
-        plan = remove.forecast(outlook.desired, outlook.state, target)
+        plan = remove.forecast(outlook.desired, outlook.state, target, self.at)
         remaining = foresight.without(outlook.state, [self.name], [target.member] if target.member else [])
         outlook.state = foresight.with_files(remaining, plan)
         outlook.cluster = outlook.cluster.without([self.name])
         return plan
 
     def run(self, session: Session, consent: Consent) -> Plan:
-        return remove.remove_node(session, consent, self.name)
+        return remove.remove_node(session, consent, self.name, self.at)
 
 
 @dataclass(frozen=True)

@@ -46,8 +46,8 @@ from .remove_dead import remove_dead
 from .target import Target, find, is_unknown
 
 
-def remove_node(session: Session, consent: Consent, name: str) -> Plan:
-    """Remove a node, or a member that has no node, by its name or id."""
+def remove_node(session: Session, consent: Consent, name: str, at: datetime | None = None) -> Plan:
+    """Remove a node, or a member that has no node, by its name or id. `at` names the moved-aside data."""
     if not session.cluster.managed:
         return remove_dead(session, consent, name)
     cluster = session.cluster
@@ -58,7 +58,7 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     if is_unknown(cluster, state, name) and (is_noted or was_node(session.certs.store().root, name)):
         return _report_removed(cluster, generation, name)
 
-    leaver = Leaver(cluster, generation, find(cluster, state, name), datetime.now(UTC))
+    leaver = Leaver(cluster, generation, find(cluster, state, name), at or datetime.now(UTC))
     if not leaver.is_retired:
         editing.refuse_uneditable(editing.drop_node, cluster.source, name)
 
@@ -79,9 +79,9 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     return task_plan
 
 
-def forecast(desired: DesiredState, expected: ClusterState, target: Target) -> Plan:
+def forecast(desired: DesiredState, expected: ClusterState, target: Target, at: datetime) -> Plan:
     """Plan a removal from the cluster as other changes will leave it. Only to show it."""
-    leaver = Leaver(desired.cluster, desired.generation, target, datetime.now(UTC))
+    leaver = Leaver(desired.cluster, desired.generation, target, at)
     return membership.with_risks(plan(leaver, expected))
 
 

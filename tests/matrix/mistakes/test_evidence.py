@@ -43,7 +43,7 @@ ON_ONE_MEMBER = {
         f"ProtectSystem=strict ({UNIT}:",
         "not on n1, n2",
         f"add ReadWritePaths={DATA}",
-        f"changed {UNIT}, since it last served",
+        f"changed {UNIT}, since its last good start",
     ),
     ("PrivateNetwork=yes",): ("n3: systemd hides the host's network", "remove PrivateNetwork from"),
     ("Type=forking",): ("n3: with Type=forking", f"set Type=notify in {UNIT}:"),

@@ -35,7 +35,7 @@ def clues(member: HostEvidence, working: Sequence[HostEvidence]) -> tuple[Clue, 
         *(_describe_option(member, working, name) for name in odd_names),
         *_settings(member, working),
     )
-    changed = [f"{', '.join(member.changed)}, since it last served"] if member.changed else []
+    changed = [f"{', '.join(member.changed)}, since its last good start"] if member.changed else []
     return (
         *_first_clues("systemd says", _systemd(member)),
         *_first_clues("etcd says", member.log.etcd),

@@ -123,3 +123,10 @@ def test_unwritable_metrics_file_is_a_usage_error(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match=r"--metrics .*x\.prom: Is a directory"):
         metrics.write(tmp_path / "x.prom", make_report())
     assert [path.name for path in tmp_path.iterdir()] == ["x.prom"]
+
+
+def test_a_port_that_shows_no_certificate_is_not_reported_as_a_wrong_one() -> None:
+    stopped = Row(
+        "n2", "server", "wire:2379", faults=(Flaw(Validity.NOT_SEEN, "etcd is not running", "`start`"),)
+    )
+    assert "certificate_ok{" not in metrics.exposition(CertReport("demo", BORN, (stopped,), unreachable={}))
