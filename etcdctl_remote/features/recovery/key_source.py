@@ -52,6 +52,8 @@ class KeyRequest:
     overwrite: bool = False
     may_be_foreign: bool = False
     """Whether another Kubernetes cluster may have written the source. This is known once the source is read."""
+    resumes: bool = False
+    """Whether the hosts record an unfinished restore of the same namespace."""
     reasons: tuple[str, ...] = ()
     """The plan's notes on a source that the task has chosen."""
 

@@ -103,6 +103,7 @@ def _plan(
     origin = find_origin(request, former, member.objects)
     foreign_warning = check_same_cluster(request, origin)
     request = replace(request, may_be_foreign=origin is not ObjectOrigin.THIS_CLUSTER)
+    request = replace(request, resumes=_was_interrupted(member.session, request.wanted))
     absent_notes = _require_keys(request, former, member, state)
     patroni_keys = _patroni_keys(member.session, request, former)
     present = digests(member.read(former.selection))
@@ -112,6 +113,13 @@ def _plan(
         return plan.then(foreign_warning)
     may_lack_keys = isinstance(request.wanted, Selection) and not request.reasons
     return plan.with_notes([_CHOOSES_ITSELF]) if may_lack_keys else plan
+
+
+def _was_interrupted(session: Session, wanted: Selection | NamespaceKeys) -> bool:
+    """Read the hosts' logs again: this run has taken its own unfinished work out of `session.records`."""
+    unfinished = session.records.with_unfinished().unfinished
+    names = [name for work in unfinished for name in work.ending.values("namespace")]
+    return isinstance(wanted, NamespaceKeys) and wanted.name in map(str.encode, names)
 
 
 def _require_keys(

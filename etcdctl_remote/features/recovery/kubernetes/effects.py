@@ -36,6 +36,8 @@ class Writes:
     """The live ones that lose all their owners. It may delete them at any time."""
     foreign: bool
     """Whether another cluster may have written the values."""
+    resumed: bool = False
+    """Whether an interrupted run has already brought their namespace back."""
 
 
 def judge(writes: Writes, live: LiveObjects, naming: Naming) -> Plan:
@@ -51,7 +53,7 @@ def judge(writes: Writes, live: LiveObjects, naming: Naming) -> Plan:
             f"these are encrypted or unreadable, so the plan cannot warn of them: {by_kind(unchecked)}"
         )
     plan = (
-        _bindings(objects, live, naming)
+        _bindings(writes, live, naming)
         .then(Plan("", notes=tuple(notes)))
         .then(_volumes(writes, live, naming))
     )
@@ -59,15 +61,16 @@ def judge(writes: Writes, live: LiveObjects, naming: Naming) -> Plan:
     return plan.with_dangers(_lost_dependents(writes.disowned, naming))
 
 
-def _bindings(writes: Objects, live: LiveObjects, naming: Naming) -> Plan:
+def _bindings(writes: Writes, live: LiveObjects, naming: Naming) -> Plan:
     """Name all role bindings. One that comes back with its namespace is no danger: any other was revoked on its own."""
-    bindings = [obj for obj in writes.values() if obj.place.resource in _BINDINGS]
+    bindings = [obj for obj in writes.objects.values() if obj.place.resource in _BINDINGS]
     if not bindings:
         return Plan("")
     names = ", ".join(sorted(map(naming.word, bindings)))
     sentence = f"these bindings grant their roles again, even if they were revoked: {names}"
     is_cluster_wide = any(not obj.place.namespace for obj in bindings)
-    if is_cluster_wide or live.get({obj.place.namespace_key for obj in bindings}):
+    namespace_stayed = live.get({obj.place.namespace_key for obj in bindings}) and not writes.resumed
+    if is_cluster_wide or namespace_stayed:
         return Plan("").with_dangers([Danger(Circumstance.LETS_IN, sentence)])
     return Plan("", notes=(LossNote(sentence),))
 

@@ -127,7 +127,10 @@ class NamespaceReview:
             incomplete=bool(left_out),
             if_empty="the notes say which objects were left out" if orphans else "no object is missing",
         )
-        writes = effects.Writes(chosen, orphans={}, disowned=disowned, foreign=self.request.may_be_foreign)
+        request = self.request
+        writes = effects.Writes(
+            chosen, orphans={}, disowned=disowned, foreign=request.may_be_foreign, resumed=request.resumes
+        )
         return chosen, plan.then(effects.judge(writes, self.live, naming))
 
     def _refuse_orphaned(self, missing_orphans: Objects) -> None:
