@@ -13,7 +13,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from datetime import timedelta
 from typing import TYPE_CHECKING, Literal, TypeAlias
 
 from ..values.codes import Coded
@@ -78,8 +77,6 @@ class Health:
         return up and not (self.serves_reads or excused)
 
 
-EXPIRY_WINDOW = timedelta(days=30)
-"""How long before its end a certificate counts as expiring, if another tool renews it."""
 LAG = 5000
 """Entries that a member may be behind. Beyond that, etcd itself refuses writes until it has
 applied more (`maxGapBetweenApplyAndCommitIndex` in server/etcdserver/v3_server.go)."""

@@ -7,13 +7,14 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Literal
 
 from ...desired.inventory.model import ClusterSpec
+from ...observed.certificates.expiry import EXPIRY_WINDOW
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.faults import Fault, diagnose, member_of_row
 from ...observed.diagnosis.finding import Layer, StatusFinding
 from ...observed.diagnosis.mixed_versions import version_key
 from ...observed.diagnosis.split import describe_split
 from ...observed.diagnosis.start_obstacles import fails_to_start
-from ...observed.health import EXPIRY_WINDOW, StatusRow
+from ...observed.health import StatusRow
 from ...observed.member.member_state import CORRUPT
 from ...observed.rows import alarms_by_member, outside_code, rows
 from ...observed.state import ClusterState, quorum

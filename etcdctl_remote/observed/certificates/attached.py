@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 
 from ...values.codes import Coded
-from ..health import EXPIRY_WINDOW
+from .expiry import EXPIRY_WINDOW
 from .leaf_checks import date_flaws
 from .on_node import OwnersCertificate
 from .report_model import CLIENT_CA, DISK, PEER_CA, Flaw, Row, Survey, Validity, worst_first
