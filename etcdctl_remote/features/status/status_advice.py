@@ -125,7 +125,8 @@ def _advise_releases(cluster: ClusterSpec, state: ClusterState) -> Iterator[Code
 def _even_voters(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
     """Advise an odd number of voters, unless the inventory already has the next node."""
     voters = len(state.voters)
-    if voters and voters % 2 == 0 and len(cluster.nodes) <= voters and allows(cluster, "add-node"):
+    is_final = len(cluster.nodes) <= voters and not cluster.leaving  # no node waits to join or to leave
+    if voters and voters % 2 == 0 and is_final and allows(cluster, "add-node"):
         yield (
             f"{voters} voters tolerate no more failures than {voters - 1}: "
             "add another node to the inventory, then run `add-node`"
