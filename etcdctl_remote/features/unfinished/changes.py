@@ -8,7 +8,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 
+from ...desired.inventory import reader
 from ...desired.inventory.abilities import allows, has_store
+from ...desired.inventory.model import Version
 from ...engine.rollout import pending_change, restore_state
 from ...engine.rollout.checks.identity import ADOPTION_ADVICE, describe_adoption
 from ...engine.rollout.restore_state import RestoreNote
@@ -121,6 +123,21 @@ def _version_change(session: Session, state: ClusterState) -> Iterator[Coded]:
         yield Coded(
             "mixed-versions", f"a change of etcd's version ({by_node}): {_precondition(state)}{advice}"
         )
+    elif versions and _is_unrecorded_upgrade(session, version := max(versions.values())):
+        text = f"all members have etcd {version}, but the upgrade has not ended"
+        yield Coded(
+            "version-change-unfinished", f"{text}: {_precondition(state)}run `upgrade --to {version}`"
+        )
+
+
+def _is_unrecorded_upgrade(session: Session, running: Version) -> bool:
+    """Whether a paused upgrade has lost its last old member, so that neither inventory nor record has the new version."""
+    records = session.records
+    if running <= session.cluster.version or records.unfinished or records.last is None:
+        return False
+    written = reader.load(session.cluster.source).version  # this run may have been the upgrade
+    recorded = records.last.inventory.get("version")
+    return running > written and recorded is not None and recorded.value == str(written)
 
 
 def _precondition(state: ClusterState) -> str:
