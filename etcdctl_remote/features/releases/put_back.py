@@ -28,7 +28,7 @@ from ...engine.rollout.trials.peer_links import refuse_partitioned
 from ...engine.rollout.verify import paths_to_observe
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
-from ...errors import Failed, Interrupted, Problem
+from ...errors import Failed, Interrupted, Problem, Refused
 from ...observed.diagnosis.mixed_versions import downgrade_target
 from ...observed.host.unit_state import UnitState
 from ...observed.state import ClusterState, HostState
@@ -178,6 +178,8 @@ def _start_old(
     except Interrupted:
         raise
     except Problem as rollback_problem:
+        if isinstance(rollback_problem, Refused) and _is_back(session, change, way_back):
+            return
         recovered = not replaceable(change.cluster, state) and _start_new(session, change, way_back)
         if_recovered = f"; it is now healthy on {new}" if recovered else ""
         raise Failed(
@@ -186,6 +188,14 @@ def _start_old(
             RERUN if if_recovered else _advice(change, state, node),
             rerun=True,
         ) from problem
+
+
+def _is_back(session: Session, change: ReleaseChange, way_back: Fallback) -> bool:
+    """Whether the member serves with its former files. systemd retries a failed start, and may come before our restart."""
+    host = _observe(session, change, way_back).serving.get(way_back.node)
+    if host is None or host.endpoint is None:
+        return False
+    return (host.endpoint.version, host.unit.digest) == (str(way_back.old), way_back.spec.digest)
 
 
 def _rolled_back_error(way_back: Fallback, problem: Problem) -> Failed:

@@ -17,7 +17,7 @@ from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.features.releases import upgrade as upgrade_module
-from etcdctl_remote.plan.steps.node import RestartEtcd
+from etcdctl_remote.plan.steps.node import InstallUnit, RestartEtcd
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, DeploymentFactory
 from tests.simulation.releases import reload_inventory
@@ -273,3 +273,24 @@ def test_host_going_down_during_its_restart_fails_and_a_rerun_finishes(
     world.start("n2")
     upgrade(deployment, NEW)
     assert_runs_release(deployment, NEW)
+
+
+def test_a_member_that_systemd_brings_back_with_its_former_files_is_rolled_back(
+    deploy_release: DeploymentFactory,
+) -> None:
+    """The safety check then refuses our own restart, which was planned for a member that is down."""
+    deployment = deploy_release("3.6.18")
+    world = release_world(deployment)
+    world.broken = {("n2", "3.5.37")}
+    kill_after_step(deployment, "n2", lambda: downgrade(deployment, "3.5"))
+    do = world._do
+
+    def do_and_retry(step):
+        do(step)
+        if isinstance(step, InstallUnit) and step.host == "n2":
+            world.start("n2")
+            world.settle()
+
+    world._do = do_and_retry
+    with pytest.raises(Failed, match=r"n2 was rolled back to 3\.6\.18 and is healthy"):
+        downgrade(deployment, "3.5")
