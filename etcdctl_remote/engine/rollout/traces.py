@@ -25,11 +25,13 @@ def versions_on_hosts(cluster: ClusterSpec, state: ClusterState) -> dict[str, Ve
 
 
 def has_traces(cluster: ClusterSpec, state: ClusterState) -> bool:
+    versions = set(versions_on_hosts(cluster, state).values())
     return bool(
         restore_state.unfinished_note(cluster, state)
         or any(host.old_unit or Layout.PENDING_CHANGE in host.paths for host in state.hosts.values())
         or any(member.learner for member in state.members)
-        or len(set(versions_on_hosts(cluster, state).values())) > 1
+        or len(versions) > 1
+        or any(version > cluster.version for version in versions)  # an upgrade writes the inventory last
         or downgrade_target(state)
     )
 

@@ -56,7 +56,7 @@ if TYPE_CHECKING:
 
 MENDED_BY_MEMBER_CHANGE = ("even-voters", "schedule-incomplete")
 """The codes of temporary faults during a member change, which that change mends at its end."""
-LEFTOVERS = ("restore-leftovers",)
+LEFTOVERS = ("restore-leftovers", "version-change-unfinished")
 """The codes of unfinished changes that no other advice shows."""
 SLOW_EVENTS = 10
 """The number of slow events in a minute that is worth a note. A few are normal, for example after a start."""

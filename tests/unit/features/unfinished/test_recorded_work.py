@@ -210,3 +210,17 @@ def test_a_repetition_that_leaves_a_client_out_does_not_end_the_killed_work(term
     terminal.world.bring_back("app1")
     terminal.must("deploy")
     assert recorded_tasks(terminal) == []
+
+
+def test_a_paused_upgrade_is_named_after_its_last_old_member_was_replaced(terminal):
+    """All members then have the new version, which neither the inventory nor the hosts' record has."""
+    for _ in range(2):
+        terminal.must("upgrade --to 3.6.18 --pause")
+    (last,) = (name for name, version in terminal.world.runs.items() if str(version) != "3.6.18")
+    terminal.world.stop(last)
+    terminal.must(f"replace-node --name {last}")
+    (line,) = unfinished(terminal)
+    assert "the upgrade has not ended" in line
+    assert "run `upgrade --to 3.6.18 -i" in line
+    terminal.must("upgrade --to 3.6.18")
+    assert unfinished(terminal) == []
