@@ -15,6 +15,7 @@ import sys
 import traceback
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
+from dataclasses import dataclass
 from typing import Any
 
 from invoke.context import Context
@@ -62,12 +63,14 @@ DURATION_FLAGS = ("within", "fail_within", "older_than", "since")
 """Flags that take a duration. A value like `-5d` is reported as a negative duration, not as a flag."""
 
 
-class NoNumber(str):
-    """A value that should have been a whole number. It is refused later, once the output format is known."""
+@dataclass(frozen=True)
+class BadValue:
+    """A typed value that is empty, or no whole number as it should be. It is refused once the output format is known."""
 
+    typed: str
 
-class Empty(str):
-    """An empty value that was typed, unlike the default of a flag that was left out. It too is refused later."""
+    def __str__(self) -> str:
+        return self.typed
 
 
 class ValueArgument(Argument):
@@ -84,10 +87,9 @@ class ValueArgument(Argument):
 
     def set_value(self, value: Any, cast: bool = True) -> None:
         """Store a value. Without `cast`, Invoke wants it unchecked."""
-        if cast and value == "":
-            super().set_value(Empty(), cast=False)
-        elif cast and self.kind is int and not (str(value).isdecimal() and int(value) > 0):
-            super().set_value(NoNumber(value), cast=False)
+        is_bad_number = self.kind is int and not (str(value).isdecimal() and int(value) > 0)
+        if cast and (value == "" or is_bad_number):
+            super().set_value(BadValue(str(value)), cast=False)
         else:
             super().set_value(value, cast)
 
@@ -148,9 +150,9 @@ def refuse_flags(arguments: Mapping[str, Any]) -> None:
     """Refuse the values that are wrong for every task."""
     for name, value in arguments.items():
         # A repeatable flag has no empty default, so an empty item counts also if a user's own task has passed it.
-        words = [word or Empty() for word in value] if isinstance(value, list) else [value]
+        words = [word or BadValue("") for word in value] if isinstance(value, list) else [value]
         for word in words:
-            if isinstance(word, str):
+            if isinstance(word, str | BadValue):
                 _refuse_value(name, word)
     choose_output(arguments.get("output", "text"))
     if codes := arguments.get("allow"):
@@ -159,14 +161,14 @@ def refuse_flags(arguments: Mapping[str, Any]) -> None:
         parse_allowed(codes)
 
 
-def _refuse_value(name: str, value: str) -> None:
+def _refuse_value(name: str, value: str | BadValue) -> None:
     flag = f"--{name.rstrip('_').replace('_', '-')}"
-    if isinstance(value, Empty):
+    if value == BadValue(""):
         raise UsageError(
             f"{flag} was given an empty value, perhaps by a variable that is not set; nothing was run",
             "give it a value, or leave the flag out",
         )
-    if isinstance(value, NoNumber):
+    if isinstance(value, BadValue):
         raise UsageError(f"{flag} {value}: must be a whole number, 1 or more")
     if _looks_like_flag(name, value):  # a value was forgotten, or --help came too late
         raise UsageError(f"{flag} was given the value {value!r}, which looks like a flag", "give it a value")
@@ -217,7 +219,7 @@ def command(body: Body) -> ShortFlagTask:
         changes = "dry_run" in arguments and not (arguments["dry_run"] or context.config.run.dry)
         with (
             interrupt_on_sigterm(),
-            remember_inventory(arguments.get("inventory", "")),
+            remember_inventory(str(arguments.get("inventory") or "")),
             ending_with_unfinished(),
             report_problems(output, changes=changes),
             SIGN_OF_LIFE.shown_on(sys.stderr, os.environ),  # the elapsed time, while nothing else is shown
