@@ -68,7 +68,7 @@ class Step(Protocol):
 
     @property
     def diff(self) -> str:
-        """What `--diff` shows: a unified diff of files, or `PlainLines`. It is never written to the journal."""
+        """What `--diff` shows: a unified diff of files, or a list (`ShowsList`). It is never written to the journal."""
         ...
 
     def __str__(self) -> str:
@@ -114,10 +114,6 @@ class Stage:
     def hosts(self) -> tuple[str, ...]:
         """The hosts touched, in order of first mention."""
         return tuple(dict.fromkeys(step.host for step in self.steps))
-
-
-class PlainLines(str):
-    """A step's `diff` that is a plain list, of keys or of a command's lines."""
 
 
 class Fact(str):

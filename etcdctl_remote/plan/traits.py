@@ -7,6 +7,10 @@ class OnAnyMember:
     """Concerns the whole cluster. Its host is whichever member can do it by then."""
 
 
+class ShowsList:
+    """Its `diff` is a plain list, of keys or of a command's lines."""
+
+
 class StartsOurUnit:
     """Starts etcd from our unit."""
 

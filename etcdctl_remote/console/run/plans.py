@@ -11,7 +11,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from ...plan.permit import dangers, risks
-from ...plan.step import Detail, LossNote, PlainLines, Plan, Stage, Step
+from ...plan.step import Detail, LossNote, Plan, Stage, Step
+from ...plan.traits import ShowsList
 from ...values.codes import code_of
 from ...values.dangers import Purpose, allow_flags, circumstances
 from ...values.quantities import pluralize
@@ -124,7 +125,7 @@ class PlanView:
 
     def _size_and_details(self, step: Step, width: int | None) -> tuple[str, str]:
         """Return the counts of changed lines that stand beside a step, and the text that stands below it."""
-        if isinstance(step.diff, PlainLines):  # not a diff but a list, such as of keys
+        if isinstance(step, ShowsList):
             return "", step.diff if self.diffs else _first_lines(step.diff.splitlines())
         size = count_changes(step.diff)
         if self.diffs:
@@ -240,7 +241,7 @@ def _lines(stage: Stage) -> Iterator[str]:
     yield stage.title
     for step in stage.steps:
         yield str(step)
-        if isinstance(step.diff, PlainLines):  # a list, such as of keys, and not a diff
+        if isinstance(step, ShowsList):
             yield step.diff
         else:
             yield from list(step_in_words(step)) or changed_lines(step.diff)

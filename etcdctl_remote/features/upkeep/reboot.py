@@ -35,7 +35,7 @@ from ...observed.state import ClusterState
 from ...plan import conditions
 from ...plan.permit import planned_permit
 from ...plan.quorum_gate import Act, Intent
-from ...plan.step import Fact, PlainLines, Plan, Stage
+from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.node import StartEtcd
 from ..deploy.restart import refuse_too_few, refuse_unfit
 from .boot import Boot, read_boot
@@ -141,7 +141,7 @@ def _plan_turn(
     # The last step of `restart` is the restart itself, which a stop replaces. Any steps before it transfer leadership.
     yield Stage(f"Stop {name}", (*restart.steps[:-1], StopForReboot(name)), gate=restart.gate)
     if request.command:
-        yield Stage(f"Patch {name}", (RunCommand(name, PlainLines(request.command), session.ui.tell),))
+        yield Stage(f"Patch {name}", (RunCommand(name, request.command, session.ui.tell),))
     host = session.fleet.hosts[name]
     directories = desired.cluster.paths.directories
     needs_reboot = cache(lambda: read_boot(host, directories).needs_reboot)  # asked after the command

@@ -14,7 +14,8 @@ from ...observed.data.keys import KeyValue, to_base64
 from ...remote.host import Host
 from ...values import untrusted
 from ...values.quantities import pluralize
-from ..step import PlainLines, Progress, adding_up
+from ..step import Progress, adding_up
+from ..traits import ShowsList
 
 KEYS = 64  # our limit for one transaction; etcd's default is 128
 BYTES = 1 << 19  # likewise; etcd's default is 1.5 MiB
@@ -42,7 +43,7 @@ class WriteResults:
 
 
 @dataclass(frozen=True)
-class WriteKeys:
+class WriteKeys(ShowsList):
     """Write each key, unless it has changed: its last write in the cluster must still be at revision `KeyValue.modified`."""
 
     host: str
@@ -63,9 +64,7 @@ class WriteKeys:
     def writing(self, batches: tuple[Batch, ...]) -> WriteKeys:
         """Return a copy of this step for these keys, with their names as its `diff`."""
         names = sorted(pair.key for batch in batches for pair in batch)
-        return replace(
-            self, batches=batches, diff=PlainLines("\n".join(f"+{untrusted.key(name)}" for name in names))
-        )
+        return replace(self, batches=batches, diff="\n".join(f"+{untrusted.key(name)}" for name in names))
 
     def __str__(self) -> str:
         return f"{self.verb} {pluralize(len(self.keys), 'key')}"

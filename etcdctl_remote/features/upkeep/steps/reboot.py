@@ -20,7 +20,7 @@ from ....errors import (
 )
 from ....plan.quorum_gate import Act, Intent
 from ....plan.step import Progress
-from ....plan.traits import RebootsHost
+from ....plan.traits import RebootsHost, ShowsList
 from ....remote.host import Command, Host
 from ....values import untrusted
 from ..boot import read_boot
@@ -53,7 +53,7 @@ def stay_stopped(host: Host) -> None:
 
 
 @dataclass(frozen=True)
-class RunCommand:
+class RunCommand(ShowsList):
     """Run the operator's command as root, and pass on its output."""
 
     host: str
