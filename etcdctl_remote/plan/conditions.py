@@ -37,7 +37,7 @@ def caught_up(nodes: Collection[str], lag: int = LAG) -> Gate:
     """
     health_gate = all_serve(nodes)
 
-    def gate(state: ClusterState) -> str | None:
+    def gate(state: ClusterState) -> str | Transient | None:
         if reason := health_gate(state) or denials(state):
             return reason
         endpoints = {node: state.hosts[node].endpoint for node in nodes}
@@ -77,7 +77,7 @@ def none_runs(nodes: Collection[str]) -> Gate:
     return gate
 
 
-def would_start(node: str, *, gets_data: bool = False) -> Gate:
+def would_start(node: str, *, gets_data: bool = False) -> Callable[[ClusterState], str | None]:
     """Nothing would keep `node` from starting again.
 
     `host.overrides` always count: these settings would change the member's identity, membership or data. Most other
@@ -106,7 +106,7 @@ def has_restarted(node: str, outdated: Callable[[UnitState], bool]) -> Gate:
     """
     caught_up_gate = caught_up([node])
 
-    def gate(state: ClusterState) -> str | None:
+    def gate(state: ClusterState) -> str | Transient | None:
         host = state.hosts.get(node)
         if host and host.unit.running and outdated(host.unit):
             return f"{node}: the old process has not exited yet"
@@ -143,7 +143,7 @@ MIN_UPTIME = 7.0
 (`HealthInterval` in server/etcdserver/server.go), counted from when a link is established."""
 
 
-def up_long_enough(state: ClusterState) -> str | None:
+def up_long_enough(state: ClusterState) -> Transient | None:
     """No member started so recently that etcd would refuse a removal ("unhealthy cluster")."""
     ages = {name: host.unit.age for name, host in state.serving.items()}
     young = {name: age for name, age in ages.items() if age is not None and age < MIN_UPTIME}
@@ -202,7 +202,7 @@ def takes_connections(node: str) -> Gate:
 def all_gates(*gates: Gate) -> Gate:
     """All of these gates are open. The first closed gate gives the reason."""
 
-    def all_open(state: ClusterState) -> str | None:
+    def all_open(state: ClusterState) -> str | Transient | None:
         for gate in gates:
             if reason := gate(state):
                 return reason

@@ -151,6 +151,7 @@ class Executor:
                 return state
             if isinstance(reason, Transient):
                 deadline = max(deadline, min(self.clock() + reason.seconds, latest_deadline))
+                reason = reason.text
             if next(attempts) >= ATTEMPTS and self.clock() > deadline:
                 raise Refused(
                     with_code_of(reason, f"{stage.title}: {reason}"),
@@ -193,7 +194,7 @@ class Executor:
     def _is_too_old(self, state: ClusterState) -> bool:
         return self.clock() - state.taken_at > MAX_ANSWER_AGE
 
-    def _ask_gate(self, gate: Gate, last: ClusterState | None) -> tuple[ClusterState, str | None]:
+    def _ask_gate(self, gate: Gate, last: ClusterState | None) -> tuple[ClusterState, str | Transient | None]:
         """Observe, and return the observation with the reason why the gate is closed, or with None if it is open.
 
         An observation that took too long opens no gate. That reason is `Transient`, because the next may be quicker.
@@ -303,7 +304,7 @@ class Executor:
                 raise self.explain(state, f"{stage.title}: etcd keeps crashing on {', '.join(crashing)}")
             if stays_gone or last_try:
                 raise self.explain(state, f"{stage.title}: {reason}")
-            self._pause(reason, began, state)
+            self._pause(str(reason), began, state)
 
 
 def _may_move_data(stage: Stage, state: ClusterState | None) -> bool:

@@ -40,7 +40,7 @@ class Permit:
     lasting_refusals: tuple[str, ...] = ()
     """Refusals seen during planning that will not end by themselves, so the gate would stay closed."""
 
-    def __call__(self, state: ClusterState) -> str | None:
+    def __call__(self, state: ClusterState) -> str | Transient | None:
         """Say why the gate is closed; None if it is open."""
         if self.also and (reason := self.also(state)):
             return reason

@@ -11,11 +11,22 @@ from ..errors import Refused
 from ..observed.data.copies import CopyRanking
 from ..observed.state import ClusterState
 from ..remote.host import Host
-from ..values.codes import code_of
 from ..values.dangers import Danger
 from .quorum_gate import Intent
 
-Gate = Callable[[ClusterState], str | None]
+
+@dataclass(frozen=True)
+class Transient:
+    """A reason for a closed gate that goes away by itself, after `seconds` at most."""
+
+    text: str
+    seconds: float
+
+    def __str__(self) -> str:
+        return self.text
+
+
+Gate = Callable[[ClusterState], str | Transient | None]
 """A condition on a fresh observation: None if it holds, else the reason why it does not."""
 
 
@@ -39,20 +50,6 @@ def adding_up(progress: Callable[[int, int], None], total: int) -> Callable[[int
         progress(done, total)
 
     return add_piece
-
-
-class Transient(str):
-    """A reason for a closed gate that goes away by itself."""
-
-    seconds: float
-    code: str | None  # the stable name of the reason, if the text is a `Coded` one
-
-    def __new__(cls, text: str, seconds: float) -> Transient:
-        """Take the text, and the seconds that the reason may last at most."""
-        reason = super().__new__(cls, text)
-        reason.seconds = seconds
-        reason.code = code_of(text)
-        return reason
 
 
 class Step(Protocol):

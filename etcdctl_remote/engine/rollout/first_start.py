@@ -18,7 +18,7 @@ from ...observed.diagnosis.data_loss import data_paths
 from ...observed.state import ClusterState, Data
 from ...plan import conditions
 from ...plan.permit import permit_for_steps
-from ...plan.step import Gate, Plan, Stage, Step
+from ...plan.step import Gate, Plan, Stage, Step, Transient
 from ...plan.steps.data import SetAside
 from ...plan.steps.node import StartEtcd, StopEtcd
 from .checks.data_unchanged import data_unchanged
@@ -80,7 +80,7 @@ def _start_gate(desired: DesiredState, state: ClusterState, start: Iterable[Step
     """
     same_data = data_unchanged(desired, state, tuple(state.hosts))
 
-    def gate(later: ClusterState) -> str | None:
+    def gate(later: ClusterState) -> str | Transient | None:
         if changed := same_data(later):
             return changed
         if not later.formed:  # no leader yet, so no start is late

@@ -29,7 +29,7 @@ T = TypeVar("T")
 
 def look_again(
     look: Callable[[], T],
-    doubt: Callable[[T], str | None],
+    doubt: Callable[[T], object],
     tell: Callable[[str], None],
     within: float | None = None,
 ) -> T:

@@ -28,7 +28,7 @@ from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.permit import Permit, permit
 from ...plan.quorum_gate import Act, Intent
-from ...plan.step import Gate, Stage, StageKind, Step
+from ...plan.step import Gate, Stage, StageKind, Step, Transient
 from ...plan.steps.membership import RemoveMember
 from ...plan.steps.node import StopEtcd
 from ...values.dangers import Circumstance, Danger
@@ -122,7 +122,7 @@ def stop_stage(leaver: Leaver, stop: StopEtcd) -> Stage:
 def _unlisted_gate(member: Member | None, node: str) -> Gate:
     """Require that neither this member, nor any id that the node's host claims, is in the member list."""
 
-    def gate(state: ClusterState) -> str | None:
+    def gate(state: ClusterState) -> str | Transient | None:
         if member and (reason := membership.no_longer_listed(member, node)(state)):
             return reason
         if not state.members:

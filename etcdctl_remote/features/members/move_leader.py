@@ -118,7 +118,7 @@ def _choose_successor(state: ClusterState, leader: str) -> Member:
 def _fit_to_lead(member: Member) -> Gate:
     """Require that the member counts for the quorum. A recent boot is only a `Transient` reason, which is waited out."""
 
-    def gate(state: ClusterState) -> str | None:
+    def gate(state: ClusterState) -> str | Transient | None:
         reason = _why_not_counted(member, state)
         if reason and not _why_not_counted(member, without_recent_boots(state)):
             return Transient(reason, JUST_BOOTED)

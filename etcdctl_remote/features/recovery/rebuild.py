@@ -271,7 +271,7 @@ def _all_serve(job: Rebuild) -> Gate:
         old_ids = {name: id for id, names in state.cluster_ids.items() if id != new_id for name in names}
         must_serve = [name for name in job.note.hosts if name not in state.denied]
         if why_down := conditions.all_serve(must_serve)(state):
-            return why_down
+            return str(why_down)
         return "; ".join(f"{name} reports cluster id {id:x}" for name, id in old_ids.items()) or None
 
     return gate

@@ -80,7 +80,7 @@ def test_removal_waits_until_members_have_been_up_long_enough() -> None:
     assert conditions.up_long_enough(with_ages(n1=60.0)) is None
     reason = conditions.up_long_enough(with_ages(n1=2.0, n2=4.5, n3=1.0))
     assert isinstance(reason, Transient)
-    assert reason.startswith("n1 started 2 s ago, n2 started 4 s ago: ")
+    assert reason.text.startswith("n1 started 2 s ago, n2 started 4 s ago: ")
     assert reason.seconds == conditions.MIN_UPTIME - 2  # the wait is for the youngest, n1
 
 

@@ -316,7 +316,7 @@ def test_briefly_closed_gate_is_retried_until_open() -> None:
 def closed_until(harness: ExecutorHarness, until: float) -> Gate:
     """Return a gate that stays closed until this time."""
 
-    def gate(state: ClusterState) -> str | None:
+    def gate(state: ClusterState) -> Transient | None:
         left = until - harness.time.now
         return Transient("n1 came up a moment ago", left) if left > 0 else None
 

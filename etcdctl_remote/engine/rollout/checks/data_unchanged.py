@@ -6,7 +6,7 @@ from collections.abc import Collection
 
 from ....observed.data.location import other_data_dir
 from ....observed.state import ClusterState, Data
-from ....plan.step import Gate
+from ....plan.step import Gate, Transient
 from ..desired_state import DesiredState
 
 
@@ -19,7 +19,7 @@ def data_unchanged(
     to recognise the data that a first start creates. It may be None if all of `nodes` have their data.
     """
 
-    def gate(later: ClusterState) -> str | None:
+    def gate(later: ClusterState) -> str | Transient | None:
         changes = [change for name in nodes if (change := _describe_change(desired, name, state, later))]
         if changes:
             return "; ".join(changes)

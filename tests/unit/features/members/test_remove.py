@@ -267,7 +267,7 @@ def test_move_leader_waits_for_a_host_that_just_booted(tmp_path: Path) -> None:
         gate = move_leader.plan(desired.cluster, state_after_boot("n2", "n3"), to).stages[0].gate
         reason = gate(state_after_boot("n2", "n3"))
         assert isinstance(reason, Transient)  # a reason that goes away by itself
-        assert reason == "n3 booted only 4 s ago"
+        assert reason.text == "n3 booted only 4 s ago"
         assert gate(long_after_boot) is None
 
 
