@@ -45,7 +45,7 @@ def deliver_for_ca_state(session: ConfirmedSession, reached: Generation) -> None
     """
     if not session.cluster.clients or "client" not in rotation.ports_being_replaced(reached):
         return
-    without_files = deliver(session.allowing(*STEPS), ClientUpdate())
+    without_files = deliver(session.allowing(*STEPS), ClientUpdate()).behind
     if without_files and rotation.require_rotation(reached).state is not State.TRUST_NEW:  # not the last
         raise Failed(
             f"paused after {rotation.ca_state_title(reached)}; the cluster keeps working. "

@@ -127,10 +127,10 @@ def _has_restored_users(session: Session) -> bool:
     return note is not None and not note.done
 
 
-def deliver(session: ConfirmedSession, update: ClientUpdate) -> dict[Place, str]:
+def deliver(session: ConfirmedSession, update: ClientUpdate) -> planner.Deliveries:
     """Grant access, deliver the files, then restrict access. Call this within `confirm_and_execute`.
 
-    Return the places that still lack their files, each with the reason. Failed if auth is not as the inventory says.
+    Return the deliveries that are still due. Failed if auth is not as the inventory says.
     """
     desired, observed = survey(session, update)
     if observed.denied and (desired.auth is not None or update.rebuilds):
@@ -142,17 +142,18 @@ def deliver(session: ConfirmedSession, update: ClientUpdate) -> dict[Place, str]
 
     without_renewals = replace(update, to_renew=None, new_passwords=False)  # they must not happen twice
     desired, observed = survey(session, without_renewals)
-    behind = planner.deliveries(desired, observed).behind | failed
-    restrictions = planner.restrictions(desired, observed, behind)
+    due = planner.deliveries(desired, observed)
+    due = replace(due, left_out={**due.left_out, **failed})
+    restrictions = planner.restrictions(desired, observed, due.behind)
     if ENABLE in restrictions:
         _refuse_denied(session, desired, observed, "etcd's auth was not enabled")
     _change_auth(session, observed, RESTRICT, restrictions)
     if desired.auth is not None:
-        _verify_auth(session, without_renewals, behind, just_enabled=ENABLE in restrictions)
+        _verify_auth(session, without_renewals, due.behind, just_enabled=ENABLE in restrictions)
     if desired.auth and not (observed.accounts.enabled or ENABLE in restrictions):
-        hosts = {str(place): why for place, why in behind.items()}
+        hosts = {str(place): why for place, why in due.behind.items()}
         raise Failed("etcd's auth is STILL OFF, because not every client has its password", "fix that", hosts)
-    return behind
+    return due
 
 
 def _access_title(desired: DesiredClients) -> str:

@@ -239,7 +239,7 @@ def _deliver_first(session: ConfirmedSession, state: ClusterState, name: str) ->
         return
     from .deliver import STEPS, deliver
 
-    behind = deliver(session.allowing(*STEPS), ClientUpdate())
+    behind = deliver(session.allowing(*STEPS), ClientUpdate()).behind
     if failed := {str(place): behind[place] for place in stranded if place in behind}:
         raise Failed(
             f"{name} keeps its endpoint, because it may be the last that some clients know; the cluster keeps working",

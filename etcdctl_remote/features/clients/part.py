@@ -6,7 +6,7 @@ as unfinished (`holds_rebuild_open`) while a place is behind, unless its host is
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -24,6 +24,7 @@ from ..auth.steps import ChangeAuth
 from ..patroni import patroni
 
 if TYPE_CHECKING:
+    from .planner import Deliveries
     from .state import Place
 
 AFTERWARDS = Fact("at the end, any client whose files or user are out of date is updated and reloaded")
@@ -74,9 +75,9 @@ class ClientsPart(Part):
 
         # If the operator was `asked` about the task's own plan, that covers any step that the clients need afterwards.
         announced_steps = STEPS if change.asked else ()
-        behind = _finish(change.confirm(self, plan).allowing(*announced_steps), self._update)
-        change.holds_rebuild_open |= not all(map(is_absent, behind.values()))
-        return _with_result(_drop_updated_places(shown, behind), behind, self._update)
+        due = _finish(change.confirm(self, plan).allowing(*announced_steps), self._update)
+        change.holds_rebuild_open |= not all(map(is_absent, due.behind.values()))
+        return _with_result(_drop_updated_places(shown, due.behind), due, self._update)
 
     def _lacks_only_absent_hosts(self, shown: Plan) -> bool:
         if not shown.left_out:
@@ -126,8 +127,8 @@ def _has_clients_or_auth(session: Session) -> bool:
     )
 
 
-def _finish(session: ConfirmedSession, update: ClientUpdate) -> Mapping[Place, str]:
-    """Carry out the clients' part; return the places that still lack their files.
+def _finish(session: ConfirmedSession, update: ClientUpdate) -> Deliveries:
+    """Carry out the clients' part; return the deliveries that are still due.
 
     After a failure, the advice must not be to repeat the task: a second restore would make the first impossible to undo.
     """
@@ -144,10 +145,8 @@ def _finish(session: ConfirmedSession, update: ClientUpdate) -> Mapping[Place, s
         ) from problem
 
 
-def _advise_finishing(update: ClientUpdate, reasons: Collection[str] = ()) -> str:
-    from .planner import LacksUser
-
-    needs_users = update.sets_auth or any(isinstance(reason, LacksUser) for reason in reasons)
+def _advise_finishing(update: ClientUpdate, *, lacks_users: bool = False) -> str:
+    needs_users = update.sets_auth or lacks_users
     return f"run `{'deploy' if needs_users else 'rotate-certs'}`, which finishes the clients' part"
 
 
@@ -161,11 +160,11 @@ def _drop_updated_places(shown: Plan, behind: Mapping[Place, str]) -> Plan:
     return replace(shown.with_notes(notes), left_out=left_out, incomplete=False)
 
 
-def _with_result(shown: Plan, behind: Mapping[Place, str], update: ClientUpdate) -> Plan:
+def _with_result(shown: Plan, due: Deliveries, update: ClientUpdate) -> Plan:
     """Add the places that did not get their files to the `shown` plan. The task then exits with 1."""
+    behind = due.behind
     newly_behind = {str(place): why for place, why in behind.items() if str(place) not in shown.left_out}
     notes = [f"{place} is left out: {why}" for place, why in newly_behind.items()]
-    advice = [f"when that is fixed, {_advise_finishing(update, behind.values())}"] if behind else []
-    return shown.then(
-        Plan("", notes=(*notes, *advice), left_out=tuple(newly_behind), incomplete=bool(behind))
-    )
+    if behind:
+        notes.append(f"when that is fixed, {_advise_finishing(update, lacks_users=due.lacks_users)}")
+    return shown.then(Plan("", notes=tuple(notes), left_out=tuple(newly_behind), incomplete=bool(behind)))

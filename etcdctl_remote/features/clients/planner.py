@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import enum
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -24,8 +25,12 @@ from .steps import Reload, WriteClientFiles, WriteFolder
 _TITLES = {CERTIFICATE: "certificate", CA: "CAs", ENDPOINTS: "endpoints", PASSWORD: "password"}
 
 
-class LacksUser(str):
-    """The reason why a client is left out, if only a task that sets auth, such as `deploy`, can mend that."""
+class UnusableFiles(enum.Enum):
+    """Why the files from this certificate store would not work for a client."""
+
+    NO_CA_KEY = "it needs a certificate, but the CA's key is not on this computer; run `rotate-certs --ca` to get a new CA"
+    NO_USER = "etcd does not accept its password from the certificate store; run `deploy` with `auth: true`"
+    NO_LOGIN = "the certificate store lacks its password; restore the newer certs folder, or run `deploy` with `auth: true`"
 
 
 @dataclass(frozen=True)
@@ -34,6 +39,8 @@ class Deliveries:
 
     stages: Mapping[Place, Stage]
     left_out: Mapping[Place, str]
+    lacks_users: bool = False
+    """Whether a place is left out until a task that sets auth, such as `deploy`, creates its user."""
 
     @property
     def behind(self) -> dict[Place, str]:
@@ -51,6 +58,7 @@ def access(desired: DesiredClients, observed: ClientState) -> list[Change]:
 def deliveries(desired: DesiredClients, observed: ClientState) -> Deliveries:
     """Plan one stage for each place, so that a client is reloaded on one host at a time."""
     stages = {}
+    lacks_users = False
     admitted = {client.name for client in desired.admitted_clients}
     left_out = {place: why for place, why in observed.problems.items() if place.client in admitted}
     for client in desired.admitted_clients:
@@ -58,11 +66,12 @@ def deliveries(desired: DesiredClients, observed: ClientState) -> Deliveries:
         for place in places_of(client):
             if place not in observed.places:
                 continue
-            if reason := _would_lock_out(desired, observed, client, observed.places[place]):
-                left_out[place] = reason
+            if lockout := _would_lock_out(desired, observed, client, observed.places[place]):
+                left_out[place] = lockout.value
+                lacks_users |= lockout is UnusableFiles.NO_USER
             elif steps := tuple(_steps(client, place.host, files, observed.places[place])):
                 stages[place] = Stage(f"Give {client.name} its files on {place.host}", steps)
-    return Deliveries(stages, left_out)
+    return Deliveries(stages, left_out, lacks_users)
 
 
 def restrictions(desired: DesiredClients, observed: ClientState, behind: Collection[Place]) -> list[Change]:
@@ -120,22 +129,19 @@ def _logins_in_use(desired: DesiredClients, observed: ClientState) -> Iterator[s
 
 def _would_lock_out(
     desired: DesiredClients, observed: ClientState, client: ClientSpec, delivered: Delivered
-) -> str:
-    """Say why the files from this certificate store would not work; empty if they will."""
+) -> UnusableFiles | None:
     key_lost = desired.generation and signers(desired.generation).client.key_lost and not desired.new_ca
     if client.name in desired.due_certificates and key_lost:
-        return "it needs a certificate, but the CA's key is not on this computer; run `rotate-certs --ca` to get a new CA"
+        return UnusableFiles.NO_CA_KEY
     if desired.auth is not None or not needs_password(desired.cluster, client):
-        return ""
+        return None
     login = desired.logins.get(client.name)
     auth_enabled = observed.accounts.enabled
     if login and auth_enabled and login not in observed.accounts.logins:
-        return LacksUser(
-            "etcd does not accept its password from the certificate store; run `deploy` with `auth: true`"
-        )
+        return UnusableFiles.NO_USER
     if not login and PASSWORD in delivered.files and (auth_enabled or observed.admin is None):
-        return "the certificate store lacks its password; restore the newer certs folder, or run `deploy` with `auth: true`"
-    return ""
+        return UnusableFiles.NO_LOGIN
+    return None
 
 
 def _steps(client: ClientSpec, host: str, files: ClientFiles, delivered: Delivered) -> Iterator[Step]:

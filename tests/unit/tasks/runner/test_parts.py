@@ -24,6 +24,7 @@ from etcdctl_remote.features.auth import node_users
 from etcdctl_remote.features.backups import schedule, schedule_part
 from etcdctl_remote.features.clients import deliver as delivery
 from etcdctl_remote.features.clients.endpoint_change import EndpointChange
+from etcdctl_remote.features.clients.planner import Deliveries
 from etcdctl_remote.features.patroni import part as patroni_part
 from etcdctl_remote.features.patroni.outage_pause import PlannedOutage
 from etcdctl_remote.observed.state import ClusterState, HostState
@@ -114,7 +115,7 @@ def run(monkeypatch):
 
     def deliver(session, job):
         session.execute(plan_of("clients"))
-        return {}
+        return Deliveries({}, {})
 
     def resume(session):
         run.events.append("resume")
