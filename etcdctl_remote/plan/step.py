@@ -159,6 +159,8 @@ class Plan:
     """Flags that keep a later run to this plan. Without them, a run that is confirmed in advance would do more."""
     copies: CopyRanking | None = None
     """The ranked copies of the data (members, backups), if the plan chooses among them."""
+    caveat: str = ""
+    """How the result differs from the task's usual success. The task's last line says it."""
 
     def __bool__(self) -> bool:
         return bool(self.steps)
@@ -191,6 +193,7 @@ class Plan:
             if_empty=other.if_empty or self.if_empty,
             objection=self.objection or other.objection,
             limiting_flags=(*self.limiting_flags, *other.limiting_flags),
+            caveat=self.caveat or other.caveat,
         )
 
     @property

@@ -42,7 +42,7 @@ from .key_plan import KeyPlanner, keys_written_by, list_keys
 from .key_source import FormerKeys, KeyReader, KeyRequest, bytes_needed, digests, has_same_value, read_former
 from .kubernetes.naming import Naming
 from .kubernetes.places import NamespaceKeys
-from .kubernetes.second_look import WAIT, ExcusedNote, SecondLook
+from .kubernetes.second_look import WAIT, SecondLook
 from .kubernetes.source_checks import (
     ObjectOrigin,
     check_same_cluster,
@@ -81,13 +81,13 @@ def restore_keys(
         second_look = SecondLook(session, member.objects, step_template, results, naming, sleep)
         verdict = second_look.judge(to_write, former.objects)
         _raise_failures(unwritten, verdict if isinstance(verdict, Failed) else None)
-        if isinstance(verdict, ExcusedNote):
+        if isinstance(verdict, str):
             excused.append(verdict)
 
     if plan:
         _refuse_without_room(cluster, state, bytes_needed(to_write.values()))
         confirm_and_execute(session, consent, plan, state, write_and_verify)
-    return plan.with_notes(excused)
+    return replace(plan.with_notes(excused), caveat="".join(excused))
 
 
 def _read_source(request: KeyRequest, member: KeyReader, state: ClusterState) -> Source:
@@ -145,9 +145,8 @@ def _require_keys(
 
 def describe_success(wanted: Selection | NamespaceKeys, plan: Plan) -> str:
     """Return what the task's last line says after the title of the plan that has run."""
-    excused = next((note for note in plan.notes if isinstance(note, ExcusedNote)), None)
     exceptions = ["not all objects could be restored"] if plan.left_out else []
-    exceptions += [f"{excused}, as the warnings say"] if excused else []
+    exceptions += [f"{plan.caveat}, as the warnings say"] if plan.caveat else []
     opening = ". ".join((*exceptions, "The others")) if exceptions else ""
     if isinstance(wanted, Selection):
         return f"{opening or 'the keys in the plan'} are back"

@@ -52,7 +52,7 @@ from ..patroni.rebuild_pause import Pause, changed_leaders, stale_leaders
 from . import other_members, rebuild, resume, revisions
 from .hints import hint_on_failure
 from .rebuild import Rebuild
-from .undo_renames import FROM_BACKUP, NO_DATA_CHANGED, SameData, undo_by_renames
+from .undo_renames import FROM_BACKUP, NO_DATA_CHANGED, SAME_DATA, undo_by_renames
 
 
 def undo(session: Session, consent: Consent, folder: Path) -> Plan:
@@ -122,8 +122,8 @@ def _rebuild_old_data(
 
 def describe_success(undo_plan: Plan) -> str:
     """Say which data the cluster has after an undo."""
-    if any(isinstance(note, SameData) for note in undo_plan.notes):
-        return "this run has replaced no data. Next: `health`"
+    if undo_plan.caveat:
+        return f"{undo_plan.caveat}. Next: `health`"
     return "the cluster runs with the data from before the restore. Next: `health`, `backup`"
 
 
@@ -144,7 +144,7 @@ def _undo_preparation(
         f"a further `restore --undo` would reach {describe_run(note, datetime.now(UTC))}",
     )
     title = f"undo the preparation of new data in {session.cluster.name}"
-    undo_plan = Plan(title, stages, notes).as_outline()
+    undo_plan = Plan(title, stages, notes, caveat=SAME_DATA).as_outline()
     confirm_and_execute(session, consent, undo_plan, state, canary=False)
     return undo_plan
 

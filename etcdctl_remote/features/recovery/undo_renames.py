@@ -35,15 +35,8 @@ from . import other_members, rebuild, revisions
 _UNDONE = "-undone"
 FROM_BACKUP = "find a backup from that time with `backup.list`, then run `restore --from BACKUP`"
 REVISIONS_GO_BACK = Danger(Circumstance.REVISIONS_GO_BACK, f"revisions go back: {revisions.RESTART}")
-
-
-class SameData(str):
-    """A note that marks an undo after which the cluster has the same data as before."""
-
-    __slots__ = ()
-
-
-NO_DATA_CHANGED = SameData("that run had not changed any data yet")
+NO_DATA_CHANGED = "that run had not changed any data yet"
+SAME_DATA = "this run has replaced no data"
 
 
 def undo_by_renames(
@@ -106,9 +99,9 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
             "if the last restore is undone already, the previous data is in use again: see `status`"
             f"{_advise_redo(installation.session, state)}",
         )
-    nothing_to_move: str = NO_DATA_CHANGED
+    nothing_to_move, caveat = NO_DATA_CHANGED, SAME_DATA
     if note.renaming_back:
-        nothing_to_move = "an earlier undo has moved the previous data back already"
+        nothing_to_move, caveat = "an earlier undo has moved the previous data back already", ""
     note = note.without_undo()  # an interrupted undo starts again
     moved_aside = installation.moved_aside(note, state)
     _refuse_without_old_data(cluster, state, note, moved_aside)
@@ -130,6 +123,7 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
         stages,
         (undoes, *notes) if moved_aside else (undoes, nothing_to_move),
         dangers=(danger,) if moved_aside else (),
+        caveat="" if moved_aside else caveat,
     ).as_outline()
 
 

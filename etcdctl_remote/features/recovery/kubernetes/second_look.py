@@ -33,10 +33,6 @@ ANNOUNCEMENT = Fact(
 )
 
 
-class ExcusedNote(str):
-    """A note that counts the objects which did not stay as they were written, although that is no failure."""
-
-
 @dataclass(frozen=True)
 class SecondLook:
     """Checks which written objects have stayed, and writes again those that were collected by mistake."""
@@ -50,7 +46,7 @@ class SecondLook:
     naming: Naming
     sleep: Callable[[float], None]
 
-    def judge(self, written: Keys, former: Objects) -> Failed | ExcusedNote | None:
+    def judge(self, written: Keys, former: Objects) -> Failed | str | None:
         """Return the error that names the objects which did not stay, or else a note if some are excused."""
         objects = {key: obj for key, obj in former.items() if key in written}  # as they were written
         if not objects:
@@ -71,7 +67,7 @@ class SecondLook:
         if lost := _select(not_stayed, lambda obj: obj.key not in excused):
             return self._failure(lost, alive, len(objects))
         if excused:
-            return ExcusedNote(f"Kubernetes has replaced or removed {pluralize(len(excused), 'object')}")
+            return f"Kubernetes has replaced or removed {pluralize(len(excused), 'object')}"
         return None
 
     def _look_later(self, objects: Objects) -> Objects:
