@@ -11,12 +11,12 @@ from collections.abc import Iterator
 from ..desired.inventory.abilities import allows
 from ..desired.layout import Layout
 from ..observed.state import ClusterState
-from ..plan.step import LossNote, Plan
+from ..plan.step import Note, Plan
 from ..values.dangers import Circumstance, Danger
 from .session.session import Session
 
 FIX = "To avoid that, set `auth: true` in the inventory and run `deploy` first, which changes to JWT tokens"
-AT_RESTART = LossNote(
+AT_RESTART = Note.loss(
     "etcd's auth uses simple tokens, which a member forgets when it restarts: clients with passwords must log in "
     f"again, and Patroni may demote its primary meanwhile. {FIX}"
 )
@@ -39,12 +39,12 @@ def auth_seen_enabled(session: Session) -> bool:
     return session.contact.connections is not None and session.contact.connections.auth_seen
 
 
-def restart_notes(session: Session) -> Iterator[str]:
+def restart_notes(session: Session) -> Iterator[str | Note]:
     if auth_seen_enabled(session) and uses_simple_tokens(session):
         yield AT_RESTART
 
 
-def rebuild_notes(session: Session, *, in_backup: bool | None = None) -> Iterator[str]:
+def rebuild_notes(session: Session, *, in_backup: bool | None = None) -> Iterator[str | Note]:
     """Warn before a restore, a recovery or an undo. `in_backup` says whether the backup has auth on, if known."""
     desired_auth = session.cluster.auth  # None if the inventory does not say
     if desired_auth is not None:
@@ -87,4 +87,4 @@ def stale_tokens(session: Session, state: ClusterState, *, in_backup: bool | Non
         return Plan("")
     if on_now and state.has_quorum:
         return Plan("").with_dangers([Danger(Circumstance.LOCKS_OUT, f"{AT_REBUILD}. {FIX}")])
-    return Plan("", notes=(LossNote(AT_REBUILD),))
+    return Plan("", notes=(Note.loss(AT_REBUILD),))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import enum
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
-from typing import Protocol
+from typing import Literal, Protocol
 
 from ..errors import Refused
 from ..observed.data.copies import CopyRanking
@@ -113,27 +113,32 @@ class Stage:
         return tuple(dict.fromkeys(step.host for step in self.steps))
 
 
-class Fact(str):
-    """A note that confirms what was asked for. It is not a warning."""
+NoteKind = Literal["fact", "detail", "loss"]
+"""No decision depends on a detail, so a terminal shows it only with --diff. A loss is shown last, with the plan's
+dangers, but needs no more than a yes."""
 
 
-class Detail(str):
-    """A note that no decision depends on. A terminal shows it only with --diff."""
+@dataclass(frozen=True)
+class Note:
+    """A note of a special kind. Any other note is a plain string, and is shown as a warning."""
 
+    kind: NoteKind
+    text: str
+    restates: str = ""
+    """A danger that a loss says in other words. The screen then shows only the note; JSON has both."""
 
-class LossNote(str):
-    """A warning that is no danger, and needs no more than a yes. It is shown last, with the plan's dangers.
+    @classmethod
+    def fact(cls, text: str) -> Note:
+        """Confirm what was asked for."""
+        return cls("fact", text)
 
-    Its harm is the plain purpose of the task, or we cannot see whether it happens, or it restates a danger or a risk.
-    """
+    @classmethod
+    def loss(cls, text: str, *, restates: str = "") -> Note:
+        """Warn of harm that is the task's plain purpose, that we cannot see, or that a danger or a risk names too."""
+        return cls("loss", text, restates)
 
-    restates: str
-    """A danger that this note says in other words. The screen then shows only the note; JSON has both."""
-
-    def __new__(cls, text: str, *, restates: str = "") -> LossNote:
-        note = super().__new__(cls, text)
-        note.restates = restates
-        return note
+    def __str__(self) -> str:
+        return self.text
 
 
 @dataclass(frozen=True)
@@ -142,7 +147,7 @@ class Plan:
 
     title: str
     stages: tuple[Stage, ...] = ()
-    notes: tuple[str, ...] = ()
+    notes: tuple[str | Note, ...] = ()
     """What the operator should know before saying yes."""
     left_out: tuple[str, ...] = ()
     """Nodes that need a change which cannot be made; a note says why."""
@@ -165,7 +170,7 @@ class Plan:
     def __bool__(self) -> bool:
         return bool(self.steps)
 
-    def with_notes(self, notes: Iterable[str]) -> Plan:
+    def with_notes(self, notes: Iterable[str | Note]) -> Plan:
         return replace(self, notes=(*self.notes, *notes))
 
     def with_dangers(self, dangers: Iterable[Danger]) -> Plan:
@@ -176,6 +181,12 @@ class Plan:
     def with_objection(self, objection: Refused) -> Plan:
         """Mark the plan's dangers as avoidable. The hint of the `objection` says how, and becomes a note."""
         return replace(self.with_notes([f"the safe way: {objection.hint}"]), objection=objection)
+
+    def without_repeated_notes(self) -> Plan:
+        first: dict[str, str | Note] = {}
+        for note in self.notes:
+            first.setdefault(str(note), note)
+        return replace(self, notes=tuple(first.values()))
 
     def as_outline(self) -> Plan:
         return replace(self, stages=tuple(replace(stage, outlined=True) for stage in self.stages))
@@ -195,6 +206,13 @@ class Plan:
             limiting_flags=(*self.limiting_flags, *other.limiting_flags),
             caveat=self.caveat or other.caveat,
         )
+
+    def notes_of(self, kind: NoteKind) -> list[Note]:
+        return [note for note in self.notes if isinstance(note, Note) and note.kind == kind]
+
+    @property
+    def note_texts(self) -> tuple[str, ...]:
+        return tuple(note.text if isinstance(note, Note) else note for note in self.notes)
 
     @property
     def steps(self) -> tuple[Step, ...]:

@@ -160,7 +160,7 @@ def test_a_patroni_that_starts_while_the_plan_waits_is_paused(cluster, other_sco
 
 
 def test_a_dry_run_only_announces_the_pause(cluster):
-    (note,) = cluster.run(dry_run=True).notes
+    (note,) = cluster.run(dry_run=True).note_texts
     assert note.startswith("Patroni at /service/sql/ is paused before")
     assert not cluster.scope_in_outage.paused
 
@@ -235,13 +235,13 @@ def test_the_end_of_any_task_finds_the_record_over_grpc(cluster):
 def test_a_dry_run_of_start_announces_the_promotion_and_the_end_of_the_pause(cluster):
     with pytest.raises(Crash):
         cluster.run(error=Crash())
-    (note,) = cluster.run(Plan("start"), dry_run=True, revives=True).notes
+    (note,) = cluster.run(Plan("start"), dry_run=True, revives=True).note_texts
     assert note == "this task ends the pause of Patroni at /service/sql/, whose primary is a"
 
     # The primary has stepped down meanwhile.
     cluster.connected["a"] = "replica"
     cluster.report()
     cluster.ask("lease/revoke", ID=LEASE)
-    (note,) = cluster.run(Plan("start"), dry_run=True, revives=True).notes
+    (note,) = cluster.run(Plan("start"), dry_run=True, revives=True).note_texts
     assert "promotes the last primary, a," in note
     assert cluster.scope.paused

@@ -78,7 +78,7 @@ def test_the_copy_has_patroni_paused_and_without_a_leader(version, programs, tmp
     step.run(LocalHost("n1"), ignore_progress)
 
     new = old_keys.read_from_file(pause.edited_snapshot)
-    assert next(pause.notes()).startswith("1 key with a lease")
+    assert str(next(pause.notes())).startswith("1 key with a lease")
     assert new.leased == {b"/other/leader"}
     config_and_other_keys = {
         prefix: (scope.config, scope.keys.keys() - {b"config", b"initialize"})

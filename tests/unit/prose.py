@@ -23,13 +23,14 @@ FIELDS = {
     "what",
     "hint",
     "notes",
+    "note_texts",
     "advice",
     "change_lines",
     "unsaved_changes",
     "unreachable",
     "details",
 }
-COLLECTIONS = {"notes", "advice", "change_lines", "unsaved_changes", "unreachable", "details"}
+COLLECTIONS = {"notes", "note_texts", "advice", "change_lines", "unsaved_changes", "unreachable", "details"}
 """The fields that hold several texts. Slicing them or looking up a key does not depend on any wording."""
 NAMES = {"title", "hint", "note", "advice", "reason", "why"}  # variables that hold a text
 PRINTABLE = {"step", "stage", "problem", "refusal", "change", "renewal"}

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from ...plan.permit import dangers, risks
-from ...plan.step import Detail, LossNote, Plan, Stage, Step
+from ...plan.step import Plan, Stage, Step
 from ...plan.traits import ShowsList
 from ...values.codes import code_of
 from ...values.dangers import Purpose, allow_flags, circumstances
@@ -73,8 +73,8 @@ class PlanView:
             notes.append(HOW_TO_CONFIRM)
         if self.lists_codes and (codes := circumstances(self.plan.dangers)):
             notes.append(f"without a terminal, this plan needs {allow_flags(codes)}")
-        # A `Detail` is a note that no decision depends on.
-        visible_notes = [note for note in notes if not (brief and isinstance(note, Detail))]
+        details = {note.text for note in self.plan.without_repeated_notes().notes_of("detail")}
+        visible_notes = [note for note in notes if not (brief and note in details)]
         yield from (paint(f"note: {one_line(note)}", "yellow") for note in visible_notes)
         if hidden_count := len(notes) - len(visible_notes):
             yield paint(f"--diff shows every step, and {pluralize(hidden_count, 'more note')}", "dim")
@@ -153,13 +153,13 @@ def losses(plan: Plan) -> list[str]:
         danger.code is Purpose.DESTROYS for danger in plan.dangers
     ):  # that danger already names the outage
         severe = [risk for risk in severe if code_of(risk) != "outage"]
-    notes = [note for note in plan.notes if isinstance(note, LossNote)]
+    notes = plan.notes_of("loss")
     # A note that `restates` a danger in other words is shown in that danger's place.
-    standalone = [note for note in notes if note.restates not in dangers(plan)]
+    standalone = [note.text for note in notes if note.restates not in dangers(plan)]
     destruction_last = sorted(plan.dangers, key=lambda danger: danger.code is Purpose.DESTROYS)
     lines: list[str] = []
     for loss in (*severe, *standalone, *destruction_last):
-        if restatements := [note for note in notes if note.restates == loss]:
+        if restatements := [note.text for note in notes if note.restates == loss]:
             lines += restatements
         else:
             lines.append(loss)
@@ -169,7 +169,7 @@ def losses(plan: Plan) -> list[str]:
 def _plain_notes(plan: Plan) -> list[str]:
     """List the notes and routine risks that `losses` does not cover."""
     covered = {*dangers(plan), *losses(plan)}
-    notes = dict.fromkeys((*plan.notes, *(risk.value for risk in risks(plan))))
+    notes = dict.fromkeys((*plan.note_texts, *(risk.value for risk in risks(plan))))
     return [note for note in notes if note not in covered]
 
 
@@ -195,7 +195,7 @@ def document(plan: Plan) -> dict[str, object]:
     ]
     fields = {
         "changes": plan.changes,
-        "notes": list(plan.notes),
+        "notes": list(plan.note_texts),
         "risks": [risk.value for risk in risks(plan)],
         "risk_codes": [risk.value.code for risk in risks(plan)],
         "dangers": list(dangers(plan)),

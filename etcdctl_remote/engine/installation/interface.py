@@ -13,7 +13,7 @@ from typing import Self
 
 from ...desired.inventory.model import ClusterSpec
 from ...observed.state import ClusterState
-from ...plan.step import Plan, Stage, Step
+from ...plan.step import Note, Plan, Stage, Step
 from ...plan.steps.node import RestartEtcd
 from ...values.secret import Login
 from ..rollout.restore_state import MovedAside, RestoreNote
@@ -100,7 +100,7 @@ class Installation(ABC):
     def restart_step(self, state: ClusterState, node: str) -> RestartEtcd:
         return RestartEtcd(node)
 
-    def restart_notes(self) -> Iterable[str]:
+    def restart_notes(self) -> Iterable[str | Note]:
         return ()
 
     # -- what the next start would get ---------------------------------------------------------

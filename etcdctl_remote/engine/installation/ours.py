@@ -12,7 +12,7 @@ from ...desired.layout import Layout
 from ...errors import Refused
 from ...observed.state import ClusterState, Data, HostState
 from ...pki.renewal import refuse_other_nodes
-from ...plan.step import LossNote, Plan, Stage, Step
+from ...plan.step import Note, Plan, Stage, Step
 from ...plan.steps.install import InstallRelease, UnpackPackage
 from ...plan.steps.next_start import TryNextStart
 from ...plan.steps.node import CreateUser, InstallUnit, WriteFiles
@@ -107,7 +107,7 @@ class OurInstallation(Installation):
         unit = host.paths.get(Layout.UNIT)
         return unit is None or unit.sha256 != desired[Layout.UNIT].sha256
 
-    def restart_notes(self) -> Iterator[str]:
+    def restart_notes(self) -> Iterator[str | Note]:
         return tokens.restart_notes(self.session)
 
     def refuse_unrestorable(self, state: ClusterState) -> None:
@@ -171,7 +171,7 @@ class OurInstallation(Installation):
         return install_steps(self.desired, self.desired.spec_as(spec, host, membership), host)
 
 
-def _certificate_notes(session: Session, desired: DesiredState) -> Iterator[str]:
+def _certificate_notes(session: Session, desired: DesiredState) -> Iterator[str | Note]:
     """Warn of a new CA, and of a move to hosts that the certificates do not name."""
     name = desired.cluster.name
     stored = session.certs.load()
@@ -181,7 +181,7 @@ def _certificate_notes(session: Session, desired: DesiredState) -> Iterator[str]
         if stored and not session.access.proven_by_host:
             refuse_other_nodes(stored, desired.cluster)
     except Refused:  # the stored certificates are for other hosts
-        yield LossNote(
+        yield Note.loss(
             f"none of these hosts was in {name} before: keep the old members off for good, or you will have two live "
             "clusters"
         )

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from ...desired.host.spec import HostSpec
 from ...observed.state import HostState
 from ...plan.reconcile import files
-from ...plan.step import Plan, Stage, Step
+from ...plan.step import Note, Plan, Stage, Step
 from ...plan.steps.install import InstallRelease, UnpackPackage
 from ...plan.steps.node import CreateUser, RestartEtcd, StartEtcd
 from ...values.quantities import pluralize
@@ -51,7 +51,7 @@ def start_or_restart(spec: HostSpec, host: HostState) -> list[Step]:
     return [RestartEtcd(spec.node)] if runs_outdated(spec, host.unit) else []
 
 
-def deploy_plan(desired: DesiredState, stages: Iterable[Stage], notes: tuple[str, ...]) -> Plan:
+def deploy_plan(desired: DesiredState, stages: Iterable[Stage], notes: tuple[str | Note, ...]) -> Plan:
     """Make a plan of the stages that have steps."""
     node_count = pluralize(len(desired.cluster.nodes), "node")
     title = f"deploy {desired.cluster.name}: etcd {desired.cluster.version} on {node_count}"

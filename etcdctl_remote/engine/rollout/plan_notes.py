@@ -16,19 +16,19 @@ from ...pki.generation import Generation
 from ...pki.resealing import protection_warnings
 from ...pki.store import Store
 from ...plan.quorum_gate import Risk
-from ...plan.step import LossNote, Plan
+from ...plan.step import Note, Plan
 from .desired_state import DesiredState
 from .switch_certificates import has_other_bundle
 
 ENCRYPTED_KEY_NOTE = "the CA key is encrypted: it will be decrypted for signing when the plan runs"
 
 
-def notes(desired: DesiredState, restart: Sequence[HostSpec], state: ClusterState) -> tuple[str, ...]:
+def notes(desired: DesiredState, restart: Sequence[HostSpec], state: ClusterState) -> tuple[str | Note, ...]:
     """Return the inventory's warnings, and the cost and causes of the restarts in a rolling plan."""
-    lines = list(desired.cluster.warnings)
+    lines: list[str | Note] = list(desired.cluster.warnings)
     if restart and len(desired.cluster.nodes) <= 2:
         lines.append(
-            LossNote(
+            Note.loss(
                 "the cluster is unavailable while a member restarts, because it has no spare member",
                 restates=Risk.OUTAGE.value,
             )

@@ -13,12 +13,12 @@ from ...engine.session.consent import Consent
 from ...engine.session.session import Session
 from ...errors import Refused
 from ...plan import conditions
-from ...plan.step import LossNote, Plan, Stage
+from ...plan.step import Note, Plan, Stage
 from ...plan.steps.node import Remove
 from ...values.codes import Coded
 from .host_progress import observe_adoption, observe_old_files, old_unit, taken_over
 
-NOTE = LossNote(
+NOTE = Note.loss(
     "afterwards `adopt --undo` is no longer possible. The old certificate folders and etcdctl stay"
 )
 

@@ -15,7 +15,7 @@ from ...desired.inventory.model import ClusterSpec, ScheduleSpec
 from ...engine.change import ChangeRun, Part
 from ...engine.session.session import Session
 from ...errors import Problem
-from ...plan.step import Fact, Plan
+from ...plan.step import Note, Plan
 from ...plan.steps.node import WriteFiles
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 Wanted = ScheduleSpec | Literal[False]
 """The schedule that the hosts are to have; False for none."""
-AFTERWARDS = Fact(
+AFTERWARDS = Note.fact(
     "at the end, the backup schedule is updated where needed, and then takes a backup if one is due"
 )
 GONE = (
@@ -61,7 +61,7 @@ class SchedulePart(Part):
         installed = schedule.most_common_schedule(reports)
         self._wanted = _wanted(written, installed)
         change = _describe_change(written, installed)
-        return Plan("", notes=(Fact(f"at the end, {change}") if change else AFTERWARDS,))
+        return Plan("", notes=(Note.fact(f"at the end, {change}") if change else AFTERWARDS,))
 
     def _plan_now(self, written: Wanted | None) -> Plan:
         from . import schedule
@@ -73,7 +73,7 @@ class SchedulePart(Part):
             return Plan("")
         update = _plan_update(self._session, observed, self._wanted)
         change = _describe_change(written, installed)
-        return update.with_notes([Fact(change)] if update and change else [])
+        return update.with_notes([Note.fact(change)] if update and change else [])
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         shown = change.forecast(self, plan)

@@ -14,7 +14,7 @@ from ...desired.inventory.model import ClusterSpec, ScheduleSpec
 from ...engine.confirmation import confirm_and_execute
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
-from ...plan.step import Fact, Plan
+from ...plan.step import Note, Plan
 from . import schedule
 
 
@@ -29,7 +29,7 @@ def set_schedule(session: Session, consent: Consent, request: ScheduleSpec | Lit
     plan = schedule.plan(cluster, observed, wanted) if wanted else schedule.plan_removal(cluster, observed)
     if edits_inventory:
         plan = plan.with_notes(
-            [Fact(f"{cluster.source.name} gets `schedule: {editing.schedule_text(wanted)}`")]
+            [Note.fact(f"{cluster.source.name} gets `schedule: {editing.schedule_text(wanted)}`")]
         )
     if plan:
         confirm_and_execute(session, consent, plan, observed.state)

@@ -9,14 +9,14 @@ from ...pki.clients.applications import KINDS, stem
 from ...pki.clients.delivery import record
 from ...pki.clients.issued import Issued
 from ...pki.store import Store
-from ...plan.step import Fact
+from ...plan.step import Note
 from .bundle import CA, Bundle
 
 OPERATOR = "operator"
 """The default name for `certs.export`: the person who runs it."""
 
 
-def deliver(store: Store, destination: Bundle, entry: Issued, ca_bundle: bytes) -> tuple[str, ...]:
+def deliver(store: Store, destination: Bundle, entry: Issued, ca_bundle: bytes) -> tuple[str | Note, ...]:
     """Write the certificate, its key and the CAs into a folder, and record that in the store; return notes."""
     file_stem = stem(entry.name, entry.kind)
     key_file = {f"{file_stem}.key": entry.key_pem.reveal} if entry.key_pem else {}
@@ -34,7 +34,7 @@ def deliver(store: Store, destination: Bundle, entry: Issued, ca_bundle: bytes) 
 
 def _key_access_notes(
     destination: Bundle, replaced: Mapping[str, ExistingFile], entry: Issued
-) -> Iterator[str]:
+) -> Iterator[str | Note]:
     """Say what to do if only the operator can read the new key, but the application runs as another user."""
     key = f"{stem(entry.name, entry.kind)}.key"
     user = KINDS[entry.kind].user
@@ -43,7 +43,7 @@ def _key_access_notes(
     if key in replaced and not replaced[key].private:
         return  # the new key has the permissions of the replaced one, so others can read it already
     reader = f"the user {user}" if user else "the application's user"
-    yield Fact(
+    yield Note.fact(
         f"only you can read {destination.folder / key}. Copy the files to each host where {entry.name} runs, into a folder "
         f"that belongs to {reader}"
     )

@@ -35,11 +35,11 @@ from ...plan import conditions
 from ...plan.permit import permit
 from ...plan.quorum_gate import Act, Intent, Risk
 from ...plan.reconcile import files
-from ...plan.step import LossNote, Plan, Stage, Step
+from ...plan.step import Note, Plan, Stage, Step
 from ...plan.steps.node import RestartEtcd, StartEtcd
 from ...values.dangers import Circumstance, Danger
 
-COST = LossNote(
+COST = Note.loss(
     "all members restart together: clients that are still connected lose service for some seconds",
     restates=Risk.OUTAGE.value,
 )

@@ -31,6 +31,7 @@ from ...pki.keyring import Keyring
 from ...pki.outgoing_csr import Request, describe_subject
 from ...pki.renewal import refuse_other_nodes, refuse_other_signer
 from ...pki.store import Store
+from ...plan.step import Note
 from . import incoming_csr
 from .application_files import deliver
 from .bundle import Bundle, prepare_bundle
@@ -45,7 +46,7 @@ class Issuance:
     """The folder of its entry in the store."""
     bundle: Bundle | None
     """The files that were written; None without `--out`."""
-    notes: tuple[str, ...] = ()
+    notes: tuple[str | Note, ...] = ()
     auth: bool | None = None
     """Whether etcd's auth is on; None if no member was asked, or none responded."""
 

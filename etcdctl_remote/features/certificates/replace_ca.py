@@ -38,7 +38,7 @@ from ...pki import rotation
 from ...pki.generation import Generation, State
 from ...pki.renewal import renew_leaves
 from ...pki.rotation import Which
-from ...plan.step import Detail, LossNote, Plan, Stage
+from ...plan.step import Note, Plan, Stage
 from ...values.codes import Coded
 from ...values.dangers import Circumstance
 from ..auth import node_users
@@ -52,7 +52,9 @@ NOT_FRESH = (
     "an earlier CA replacement has not finished, and whoever has had the certificate store since it began has its new "
     "CA too; nothing was changed"
 )
-NEW_SECRETS = LossNote("the members' secrets for etcd's auth are replaced too, and `--back` cannot undo that")
+NEW_SECRETS = Note.loss(
+    "the members' secrets for etcd's auth are replaced too, and `--back` cannot undo that"
+)
 ONLY_FINISHED = (
     "this run has finished an earlier replacement, and created no CA. Whoever has had the certificate store since that "
     "began keeps access: if you need to lock them out, run `rotate-certs --ca` again"
@@ -273,11 +275,11 @@ def _plan_state(desired: DesiredState, state: ClusterState) -> Plan:
 def _plan_all_states(cluster: ClusterSpec, route: Transition, state: ClusterState) -> Plan:
     """Plan the first state from the observation, and each later one as if the earlier states were done."""
     stages: list[Stage] = []
-    notes = [*cluster.warnings]
+    notes: list[str | Note] = [*cluster.warnings]
     for generation in route.states:
         desired = DesiredState(cluster, generation)
         stages += _plan_state(desired, state).stages
-        notes += map(Detail, generation.change_lines)
+        notes += (Note("detail", line) for line in generation.change_lines)
         state = as_deployed(desired, state)
     notes.append("the order of the members may change, because the leader restarts last in each state")
     last = route.states[-1]

@@ -73,7 +73,7 @@ def revoke(session: Session, consent: Consent, options: RevokeOptions) -> Plan:
     signers = before.authorities.by_port.values()
     needs_sealed_key = not options.crl and any(isinstance(ca.key, Sealed) for ca in signers)  # encrypted
     if planned and needs_sealed_key:
-        planned = replace(planned, notes=tuple(dict.fromkeys((*planned.notes, ENCRYPTED_KEY_NOTE))))
+        planned = planned.with_notes([ENCRYPTED_KEY_NOTE]).without_repeated_notes()
     coverage = [_coverage(session, options.name, targets)] if options.name else []
 
     def install_lists(session: ConfirmedSession) -> Plan:

@@ -43,7 +43,7 @@ from ...pki.generation import Due, Generation
 from ...pki.reasons import Reversal, renewals
 from ...plan import conditions
 from ...plan.key_uploads import refuse_recorded
-from ...plan.step import Fact, Plan, Stage
+from ...plan.step import Note, Plan, Stage
 from ...plan.steps.node import WriteFiles
 from . import expired_ca
 
@@ -75,7 +75,7 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
     if not (planned or planned.incomplete or planned.notes):
         first_to_expire = min(stored.leaves.values(), key=lambda leaf: leaf.not_after)
         text = f"no node's certificate is due; the first expires on {first_to_expire.not_after:%Y-%m-%d}"
-        note = Fact(f"{text}, and is due in the last third of its life. --force renews them now")
+        note = Note.fact(f"{text}, and is due in the last third of its life. --force renews them now")
         planned = planned.with_notes([note])
     return planned
 
@@ -224,9 +224,11 @@ def _stays_stopped(host: HostState) -> bool:
     return not host.unit.running and (on_purpose or lost_data)
 
 
-def _notes(desired: DesiredState, state: ClusterState, unhealthy: list[str], now: datetime) -> Iterator[str]:
+def _notes(
+    desired: DesiredState, state: ClusterState, unhealthy: list[str], now: datetime
+) -> Iterator[str | Note]:
     """Say why each certificate is renewed or repaired, and what differs from a normal run."""
-    yield from map(Fact, desired.generation.change_lines)
+    yield from map(Note.fact, desired.generation.change_lines)
     rolls_back = any(isinstance(change, Reversal) for change in desired.generation.unsaved_changes)
     renewed_nodes = {renewal.node for renewal in renewals(desired.generation.unsaved_changes)}
     for name, host in state.hosts.items():

@@ -23,7 +23,7 @@ from ...errors import Failed, Problem
 from ...observed.clients.accounts import Accounts
 from ...observed.state import ClusterState
 from ...pki.clients.delivery import Holder, holders
-from ...plan.step import Fact, Plan
+from ...plan.step import Note, Plan
 from ...remote.host import Host
 from ...remote.this_computer import ThisComputer
 from ...values.dangers import Circumstance, Danger
@@ -38,7 +38,7 @@ from .steps import Reload, WriteClientFiles, WriteFolder
 
 GRANT = "Give the clients access in etcd"
 RESTRICT = "Limit access to etcd"
-UNREAD_USERS = Fact(
+UNREAD_USERS = Note.fact(
     "etcd's users cannot be read before a member serves: steps for auth that are then done already are skipped"
 )
 STEPS = (ChangeAuth, WriteClientFiles, WriteFolder, Reload)

@@ -29,7 +29,7 @@ from ...observed.clients.connections import read_client_addresses
 from ...observed.state import ClusterState, Data
 from ...plan.events import Waiting
 from ...plan.permit import intents_of
-from ...plan.step import Fact, LossNote, Plan, Stage
+from ...plan.step import Note, Plan, Stage
 from ...plan.steps.membership import MoveMember, PromoteMember, RemoveMember
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
 from ...plan.steps.restore import SwapData
@@ -84,7 +84,7 @@ class EndpointChange(Part):
             }
         for_clients = Plan("").with_dangers(_reload_dangers(session, {**before, **after}.values()))
         if self.losing_endpoint and session.cluster.clients:
-            note = Fact("a client is also updated and reloaded before its last endpoint goes")
+            note = Note.fact("a client is also updated and reloaded before its last endpoint goes")
             for_clients = for_clients.with_notes([note])
         return for_clients.then(self._for_patroni(before, {name: after[name] for name in changed}))
 
@@ -102,7 +102,7 @@ class EndpointChange(Part):
             wait = (
                 f"before an endpoint goes, the task waits up to {seconds} s, until Patroni knows another one"
             )
-            return Plan("", notes=(Fact(wait),) if seconds else ())
+            return Plan("", notes=(Note.fact(wait),) if seconds else ())
         else:
             why = _NONE_STAYS
         danger = Danger(Circumstance.LOCKS_OUT, f"{why}. {RESTART}")
@@ -110,7 +110,7 @@ class EndpointChange(Part):
             return Plan("").with_dangers([danger])
         if patroni.serving_members(session):  # etcd serves, and has no keys of a running Patroni
             return Plan("")
-        return Plan("", notes=(LossNote(danger),))  # etcd is down: a Patroni may exist unseen
+        return Plan("", notes=(Note.loss(danger),))  # etcd is down: a Patroni may exist unseen
 
     def before_stage(self, session: ConfirmedSession, stage: Stage) -> None:
         """Prepare the clients for the loss of a member's endpoint, if this stage is the first that touches the member."""

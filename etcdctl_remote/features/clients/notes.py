@@ -15,7 +15,7 @@ from ...observed.clients.connections import is_this_computer, read_client_addres
 from ...observed.member import auth
 from ...observed.member.auth import client_of
 from ...observed.member.ports import ports_of
-from ...plan.step import Fact, LossNote, Plan
+from ...plan.step import Note, Plan
 from ...remote.host import Host
 from ...values import untrusted
 from ...values.dangers import Circumstance, Danger
@@ -31,10 +31,10 @@ AUTH_ENDS = Danger(
 )
 
 
-def notes(desired: DesiredClients, observed: ClientState, deliveries: Deliveries) -> Iterator[str]:
+def notes(desired: DesiredClients, observed: ClientState, deliveries: Deliveries) -> Iterator[str | Note]:
     """Say which clients are affected and why, what they must do themselves, and which users others have created."""
     for name, reason in desired.due_certificates.items():
-        yield Fact(f"certificate for the client {name} ({reason})")
+        yield Note.fact(f"certificate for the client {name} ({reason})")
     for client in desired.cluster.clients:
         changed = [observed.places[place] for place in places_of(client) if place in deliveries.stages]
         yield from _new_files_notes(desired, client, changed)
@@ -46,22 +46,22 @@ def notes(desired: DesiredClients, observed: ClientState, deliveries: Deliveries
         return
     our_users = {account.user for account in desired.accounts}.union(observed.accounts.our_users)
     if foreign_users := sorted(observed.accounts.users.keys() - our_users):
-        yield Fact(
+        yield Note.fact(
             f"users that etcdctl-remote did not create stay as they are: {untrusted.line(', '.join(foreign_users))}"
         )
 
 
 def _new_files_notes(
     desired: DesiredClients, client: ClientSpec, changed: Sequence[Delivered]
-) -> Iterator[str]:
+) -> Iterator[str | Note]:
     """Say what new files mean for one client. `changed` has the present files of each of its places to update."""
     (endpoints,) = (file for file in desired.files(client).files if file.path.endswith(f"/{ENDPOINTS}"))
     if any(not delivered.current for delivered in changed):
-        yield Fact(
+        yield Note.fact(
             f"{client.name} gets its first files in {client.to}/{CURRENT}: point it to them, and restart it yourself"
         )
     if any(delivered.current and not delivered.has(endpoints) for delivered in changed):
-        yield Fact(f"{client.name} gets the new endpoints {','.join(desired.endpoints.values())}")
+        yield Note.fact(f"{client.name} gets the new endpoints {','.join(desired.endpoints.values())}")
     if client.name in desired.retired_logins and any(PASSWORD in delivered.files for delivered in changed):
         yield (
             f"{client.name} is known by its certificate from now on: its files `username` and `password` are "
@@ -177,7 +177,7 @@ def auth_lockouts(
         ]
         if places and not reasons:
             names = ", ".join(map(str, places))
-            note = LossNote(f"{address} is taken to be {names}: other programs on that host are shut out")
+            note = Note.loss(f"{address} is taken to be {names}: other programs on that host are shut out")
             plan = plan.with_notes([note])
         else:
             why = "; ".join(reasons) or _why_unknown(desired)

@@ -19,7 +19,7 @@ from ...engine.session.session import ConfirmedSession, Session, ask_first_membe
 from ...engine.session.task_policy import ClientUpdate
 from ...errors import Failed, Problem, Refused, mark_unchanged
 from ...observed.clients.accounts import auth_is_on
-from ...plan.step import Fact, LossNote, Plan
+from ...plan.step import Note, Plan
 from ..auth.steps import ChangeAuth
 from ..patroni import patroni
 
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from .planner import Deliveries
     from .state import Place
 
-AFTERWARDS = Fact("at the end, any client whose files or user are out of date is updated and reloaded")
+AFTERWARDS = Note.fact("at the end, any client whose files or user are out of date is updated and reloaded")
 
 
 class ClientsPart(Part):
@@ -117,7 +117,7 @@ def _stale_tokens(session: Session) -> Plan:
     """Warn of an old Patroni. Without a quorum, a change of users is only a guess, which must not stop a repair."""
     warnings = patroni.stale_token_warnings(session)
     if not session.observer.last_seen.has_quorum:
-        return Plan("", notes=tuple(map(LossNote, warnings.dangers)))
+        return Plan("", notes=tuple(map(Note.loss, warnings.dangers)))
     return warnings
 
 
@@ -154,7 +154,9 @@ def _drop_updated_places(shown: Plan, behind: Mapping[Place, str]) -> Plan:
     """Correct the `shown` plan: a place that it left out, but that is not `behind`, has got its files after all."""
     still_behind = {str(place) for place in behind}
     notes = [
-        Fact(f"{place} has got its files after all") for place in shown.left_out if place not in still_behind
+        Note.fact(f"{place} has got its files after all")
+        for place in shown.left_out
+        if place not in still_behind
     ]
     left_out = tuple(place for place in shown.left_out if place in still_behind)
     return replace(shown.with_notes(notes), left_out=left_out, incomplete=False)

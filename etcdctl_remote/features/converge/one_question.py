@@ -45,7 +45,7 @@ def _forecast(in_order: Sequence[DeployPhase], outlook: Outlook, gap: Gap) -> Pl
         refuse_unfinishable(outlook.session, plan, before)
         whole = whole.then(plan)
     summary = title(outlook.desired, gap, settings)
-    return replace(whole, title=summary, notes=tuple(dict.fromkeys(whole.notes)))
+    return replace(whole, title=summary).without_repeated_notes()
 
 
 def _run(session: Session, consent: Consent, in_order: Sequence[DeployPhase]) -> Iterator[Plan]:

@@ -17,7 +17,7 @@ from ...pki.clients.client_certificates import departure_notes
 from ...pki.crl import Revocations, ToRevoke
 from ...pki.generation import Generation
 from ...pki.revoking import signed_lists, target_of, with_revocations
-from ...plan.step import LossNote, Plan
+from ...plan.step import Note, Plan
 from ...values.dangers import Circumstance, Danger
 from ..clients.departed import departed_certificates
 from . import enable_tls
@@ -59,12 +59,12 @@ class Departures:
         for name in self.names:
             if name in self.retired:
                 plan = plan.with_notes(
-                    [LossNote(f"the client {name} is revoked for good, and loses all its access")]
+                    [Note.loss(f"the client {name} is revoked for good, and loses all its access")]
                 )
             else:
                 plan = plan.with_dangers([Danger(Circumstance.LOCKS_OUT, f"the client {name} {text}")])
         if self.signs_after_consent:
-            plan = replace(plan, notes=tuple(dict.fromkeys((*plan.notes, ENCRYPTED_KEY_NOTE))))
+            plan = plan.with_notes([ENCRYPTED_KEY_NOTE]).without_repeated_notes()
         return plan.with_notes(self.notes)
 
     def _lists(self, *, planned: bool) -> Revocations:

@@ -21,7 +21,7 @@ from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Refused
 from ...observed.member.ports import ports_of
 from ...observed.state import ClusterState
-from ...plan.step import LossNote, Plan
+from ...plan.step import Note, Plan
 from ...remote.host import Host
 from ...values.codes import Coded
 from ...values.dangers import Circumstance, Danger
@@ -78,7 +78,7 @@ def with_notes(plan: Plan, desired: DesiredState, state: ClusterState) -> Plan:
         )
         return plan.with_dangers([danger])
     if members_ending_http(desired, state):
-        note = LossNote("the client port stops serving http: clients without TLS are locked out")
+        note = Note.loss("the client port stops serving http: clients without TLS are locked out")
         return plan.with_notes([note])
     return plan
 

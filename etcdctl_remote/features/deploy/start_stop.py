@@ -33,7 +33,7 @@ from ...observed.state import ClusterState, Data, HostState, quorum
 from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.quorum_gate import Risk
-from ...plan.step import LossNote, Plan, Stage
+from ...plan.step import Note, Plan, Stage
 from ...plan.unsafe_starts import hosts_to_start
 from ...values.codes import code_of
 from ...values.dangers import Circumstance, Danger
@@ -308,7 +308,7 @@ def plan_stop(cluster: ClusterSpec, state: ClusterState, generation: Generation 
     _refuse_without_data(cluster, state)
     refuse_obstacles(state, (name for name, host in state.hosts.items() if host.unit.stray))
     refuse_obstacles(state, (name for name, host in up.items() if obstacles_to_stop(host)), anyway=BY_HAND)
-    note = LossNote(
+    note = Note.loss(
         f"every client of {cluster.name} stops working: a Kubernetes control plane becomes read-only or "
         "unavailable, and Patroni demotes its primary unless you run `patronictl pause --wait` first. No data is lost, "
         "and `start` starts the cluster again",

@@ -30,7 +30,7 @@ from ...observed.state import ClusterState, Data, quorum
 from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.permit import dangers
-from ...plan.step import Fact, Plan, Stage
+from ...plan.step import Note, Plan, Stage
 from ...plan.steps.data import ASIDE, MoveBack
 from ...plan.steps.node import WriteFiles
 from ...values.dangers import Circumstance, Danger
@@ -124,7 +124,9 @@ def plan(cluster: ClusterSpec, state: ClusterState, destroyed: PastDestroy) -> P
         Stage("Move the data back", tuple(moves), gate=conditions.none_runs(tuple(destroyed.aside))),
     )
     notes = (
-        Fact(f"then etcd is installed and started as by `deploy`, as cluster {destroyed.cluster_id:x} again"),
+        Note.fact(
+            f"then etcd is installed and started as by `deploy`, as cluster {destroyed.cluster_id:x} again"
+        ),
         f"the inventory must have the etcd version ({cluster.version}) and the addresses that the members had",
     )
     title = f"undo the destroy of {cluster.name} ({destroyed.date} UTC)"
@@ -147,7 +149,7 @@ def _check_old_keys(session: Session, candidates: list[PastDestroy], chosen: Pas
             f"if the data of {chosen.date} is moved back as it is, {harm}; nothing was changed",
             f"a restore keeps the primary: run `restore --from {_name_copy(session, chosen)}`",
         )
-    return warnings.with_dangers(Danger(Circumstance.STALE_LEADER, line) for line in stale_leaders(old))
+    return warnings.with_dangers(Danger(Circumstance.STALE_LEADER, note.text) for note in stale_leaders(old))
 
 
 def _name_copy(session: Session, destroyed: PastDestroy) -> str:
@@ -179,7 +181,7 @@ def _with_lost(cluster: ClusterSpec, destroyed: PastDestroy, plan: Plan) -> Plan
 def _store_changes(generation: Generation, former: Generation) -> Plan:
     """Say how the certificate store goes back. Other CAs lock out the clients that have today's certificates."""
     changes = Plan("").with_notes(
-        Fact(f"the certificate store changes: {change}") for change in former.change_lines
+        Note.fact(f"the certificate store changes: {change}") for change in former.change_lines
     )
     return changes if former.ca_bundle == generation.ca_bundle else changes.with_dangers([FORMER_CA])
 

@@ -8,7 +8,7 @@ from ...errors import Problem
 from ...observed.certificates.report_model import APPLICATION, MILD, CertReport, Flaw, Row, Validity
 from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings
 from ...pki.reasons import needs_attention
-from ...plan.step import Fact, Plan
+from ...plan.step import Plan
 from ...values.codes import Coded
 from ...values.quantities import age
 from ..backups.list import Listings, StoreListing
@@ -45,7 +45,8 @@ def about_health(status: Status) -> list[StatusFinding]:
 
 def about_renewal(plan: Plan) -> Iterator[Coded]:
     if plan.incomplete:
-        reasons = "".join(f"; {note}" for note in plan.notes if not isinstance(note, Fact))
+        warnings = (note for note in plan.notes if isinstance(note, str) or note.kind != "fact")
+        reasons = "".join(f"; {note}" for note in warnings)
         problem = Coded("renewal-incomplete", f"the renewal is incomplete{reasons}")
         yield problem.with_fix("remove the cause, then run `rotate-certs`", ". ")
 

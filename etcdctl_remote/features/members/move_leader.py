@@ -20,7 +20,7 @@ from ...observed.state import ClusterState
 from ...plan.permit import planned_permit, without_recent_boots
 from ...plan.quorum_gate import Act, Intent
 from ...plan.quorum_view import JUST_BOOTED
-from ...plan.step import Fact, Gate, Plan, Stage, Transient
+from ...plan.step import Gate, Note, Plan, Stage, Transient
 from ...plan.steps.leadership import MoveLeader
 
 
@@ -44,7 +44,7 @@ def plan(cluster: ClusterSpec, state: ClusterState, to: str) -> Plan:
             "only the leader itself can transfer leadership: see `members` and `status`",
         )
     if to == leader:
-        return Plan(title, notes=(Fact(f"{to} is already the leader"),))
+        return Plan(title, notes=(Note.fact(f"{to} is already the leader"),))
     successor = _require_successor(cluster, state, to) if to else _choose_successor(state, leader)
     config = state.hosts[leader].installed
     if config is None:

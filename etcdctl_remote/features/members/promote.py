@@ -18,7 +18,7 @@ from ...observed.state import ClusterState
 from ...plan import conditions
 from ...plan.permit import planned_permit
 from ...plan.quorum_gate import Act, Intent
-from ...plan.step import Fact, Gate, Plan, Stage
+from ...plan.step import Gate, Note, Plan, Stage
 from ...plan.steps.membership import PromoteMember
 from ..compare.refusals import refuse_different
 from . import initial_cluster
@@ -42,7 +42,7 @@ def plan(cluster: ClusterSpec, state: ClusterState, name: str) -> Plan:
     membership.refuse_unchangeable_list(cluster, state)
     nodes = [cluster.node(name)] if name else list(cluster.nodes)
     title = f"promote in {cluster.name}"
-    notes: list[str] = []
+    notes: list[str | Note] = []
     stages: list[Stage] = []
     for node in nodes:
         member = member_of(cluster, state, node)
@@ -54,9 +54,9 @@ def plan(cluster: ClusterSpec, state: ClusterState, name: str) -> Plan:
                 f"{name} is not a member; nothing was changed", f"add it with `add-node --name {name}`"
             )
         elif name:
-            notes.append(Fact(f"{name} is already a voter"))
+            notes.append(Note.fact(f"{name} is already a voter"))
     if not stages and not name:
-        notes.append(Fact("there is no learner"))
+        notes.append(Note.fact("there is no learner"))
     stages.append(initial_cluster.update_stage(cluster, state, state.members, joined={}))
     with_steps = tuple(stage for stage in stages if stage.steps)
     unreachable = [node.name for node in cluster.nodes if node.name in state.unreachable]

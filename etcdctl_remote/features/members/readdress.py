@@ -26,7 +26,7 @@ from ...observed.diagnosis.new_address import lost_address
 from ...observed.member.matching import member_of
 from ...observed.member.ports import outdated_binds
 from ...observed.state import ClusterState, Data
-from ...plan.step import Fact, Plan
+from ...plan.step import Note, Plan
 from ..deploy.deploy import deploy
 from .readdress_rebuild import READDRESS_TASK, readdress_rebuild
 from .readdress_rolling import lacks_address, misplaced_members, move_one_by_one, prepare_move
@@ -71,7 +71,7 @@ def follow_inventory(session: Session, consent: Consent, folder: Path, name: str
         _refuse_outdated(session, state, name)
         who = name or "every member"
         return Plan(
-            f"move {who}", notes=(Fact(f"{who} already has the address given in {cluster.source.name}"),)
+            f"move {who}", notes=(Note.fact(f"{who} already has the address given in {cluster.source.name}"),)
         )
     return move_one_by_one(session, consent, prepare_move(session, state, moving))
 

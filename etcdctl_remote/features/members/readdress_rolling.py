@@ -31,7 +31,7 @@ from ...pki.generation import Generation
 from ...pki.profiles import Kind, node_profiles
 from ...plan.permit import ROUTINE, limit_risks, risks
 from ...plan.quorum_gate import Risk
-from ...plan.step import Fact, Plan
+from ...plan.step import Note, Plan
 from ...plan.steps.node import WriteFiles
 from ...remote.host import Command, Host
 from ...values import untrusted
@@ -108,7 +108,9 @@ def _plan(session: Session, desired: DesiredState, state: ClusterState, move: Mo
     if plan:
         plan = membership.with_risks(plan.with_notes(move.notes))
     if plan and move.during != move.after:
-        plan = plan.with_notes([Fact("then the moved members get certificates without their old addresses")])
+        plan = plan.with_notes(
+            [Note.fact("then the moved members get certificates without their old addresses")]
+        )
     moves = ", ".join(f"{name} to {desired.cluster.node(name).advertised}" for name in sorted(move.moving))
     return with_package_warnings(replace(plan, title=f"move {moves}"), desired.cluster, session.fleet)
 

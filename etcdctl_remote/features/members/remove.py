@@ -38,7 +38,7 @@ from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...pki.reading import was_node
 from ...plan.permit import planned_permit
-from ...plan.step import Fact, Plan, Stage
+from ...plan.step import Note, Plan, Stage
 from ..compare.refusals import refuse_different
 from . import initial_cluster, leave
 from .leave import Leaver
@@ -94,7 +94,7 @@ def _report_removed(cluster: ClusterSpec, generation: Generation, name: str) -> 
             "nothing was changed",
             f"put {name} back into {source} and run the task again, or run `sudo systemctl disable --now etcd` on its host",
         )
-    note = Fact(f"{name} was already removed: it is not a member, and not in {source}")
+    note = Note.fact(f"{name} was already removed: it is not a member, and not in {source}")
     return Plan(f"remove {name} from {cluster.name}", notes=(note,))
 
 

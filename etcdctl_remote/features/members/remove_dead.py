@@ -22,7 +22,7 @@ from ...observed.diagnosis.remedies import OWNER, can_rejoin
 from ...observed.state import ClusterState, Data
 from ...plan.permit import planned_permit
 from ...plan.quorum_view import quorum_view
-from ...plan.step import Fact, Gate, LossNote, Plan
+from ...plan.step import Gate, Note, Plan
 from ...values.dangers import Danger, Purpose
 from ..compare.refusals import refuse_different
 from . import leave
@@ -59,13 +59,13 @@ def plan(leaver: Leaver, state: ClusterState) -> Plan:
     title = f"remove {target.name} from {leaver.cluster.name}"
     node = target.node.name if target.node else ""  # empty if the inventory lacks the member
     if target.member is None:
-        return Plan(title, notes=(Fact(f"{target.name} is not in the member list"),))
+        return Plan(title, notes=(Note.fact(f"{target.name} is not in the member list"),))
     gate = planned_permit(leaver.removal, state=state, also=_dead_gate(target.name))
     stages = tuple(leave.removal_stages(leaver, state, gate))
     note = f"the host of {target.name} stays as it is, but its data can never join again. Add a new member with {OWNER}"
     if node in state.hosts and can_rejoin(state.hosts[node]):
         note += f", or put {node} back into the inventory and run `replace-node --name {node}`"
-    notes = (LossNote(note), *leave.alarm_notes(target, state))
+    notes: tuple[str | Note, ...] = (Note.loss(note), *leave.alarm_notes(target, state))
     return Plan(title, stages, notes).with_dangers(
         (*_dangers(state, node), *leave.zombie_dangers(target, state))
     )

@@ -15,7 +15,7 @@ from ...etcd.files.stored_cluster import StoredCluster, stored_cluster
 from ...observed.clients import patroni
 from ...observed.clients.patroni import Scopes
 from ...observed.data.keys import KeyValue
-from ...plan.step import Fact
+from ...plan.step import Note
 from ...plan.steps.snapshot import fetch_file
 from ...values import untrusted
 from ...values.quantities import pluralize
@@ -36,7 +36,7 @@ class OldKeys:
     path: Path | None = field(default=None, compare=False)
     """The file that was read."""
 
-    def notes(self, *, with_patroni: bool) -> Iterator[str]:
+    def notes(self, *, with_patroni: bool) -> Iterator[str | Note]:
         """Count the keys with a lease that come back. Patroni's keys are among them only `with_patroni`."""
         returning = sorted(
             key for key in self.leased if with_patroni or patroni.prefix_of(key) not in self.scopes
@@ -51,9 +51,9 @@ class OldKeys:
                 f"time, until each lease expires: {names}"
             )
         else:
-            yield Fact("the data has no key with a lease (a lock, a leader) that could come back")
+            yield Note.fact("the data has no key with a lease (a lock, a leader) that could come back")
         if left_out := len(self.leased) - len(returning):
-            yield Fact(f"left out as Patroni's: {pluralize(left_out, 'key')} with a lease")
+            yield Note.fact(f"left out as Patroni's: {pluralize(left_out, 'key')} with a lease")
 
 
 def read_from_file(path: Path) -> OldKeys:

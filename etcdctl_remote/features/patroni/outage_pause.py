@@ -30,7 +30,7 @@ from ...observed.clients.patroni import PatroniScope, Scopes
 from ...plan.events import Waiting
 from ...plan.permit import Permit, intents_of
 from ...plan.quorum_gate import TEMPORARY, Act, Risk
-from ...plan.step import Fact, LossNote, Plan, Stage, Step
+from ...plan.step import Note, Plan, Stage, Step
 from ...plan.steps.keys import write_unchanged
 from ...plan.traits import RebootsHost, TakesOverMember
 from ...plan.unsafe_starts import hosts_to_start
@@ -87,7 +87,7 @@ class PlannedOutage:
     """Patroni's pause in one run."""
 
     session: Session
-    notes: tuple[str, ...] = ()
+    notes: tuple[str | Note, ...] = ()
     may_have_paused: bool = False
     """Also true after a write that got no answer."""
     _pause_is_due: bool = False
@@ -103,9 +103,9 @@ class PlannedOutage:
             scopes = require_scopes(self.session, again=False)
             names = [str(scope) for scope in scopes.values() if _needs_pause(scope)]
         if any(isinstance(step, RebootsHost) for step in plan.steps):
-            self.notes = tuple(LossNote(f"{name} {_NOT_PAUSED}") for name in names)
+            self.notes = tuple(Note.loss(f"{name} {_NOT_PAUSED}") for name in names)
         else:
-            self.notes = tuple(Fact(f"{name} {_PAUSED}") for name in names)
+            self.notes = tuple(Note.fact(f"{name} {_PAUSED}") for name in names)
             self._pause_is_due = True
         return Plan("", notes=self.notes)  # no title and no steps: it only adds notes to the task's plan
 

@@ -49,7 +49,7 @@ class PatroniPart(Part):
         edits_snapshot = any(isinstance(step, EditSnapshot) for step in plan.steps)  # how a rebuild pauses
         expects_pause = self._outage.may_have_paused or edits_snapshot
         if self._revives and not change.asked:  # no host had to change, so no plan was shown
-            for note in with_resume_notes(self._session, Plan("")).notes:
+            for note in with_resume_notes(self._session, Plan("")).note_texts:
                 self._session.ui.tell(note)
         if expects_pause or self._revives:
             resumed = _resume(self._session, expected=expects_pause)
@@ -64,7 +64,7 @@ class PatroniPart(Part):
         if isinstance(error, KeyboardInterrupt) and paused:
             self._session.ui.warn(MAY_BE_PAUSED)
         if (isinstance(error, Problem) and paused) or (isinstance(error, Failed) and self._revives):
-            for warning in _resume(self._session, expected=paused).notes:
+            for warning in _resume(self._session, expected=paused).note_texts:
                 self._session.ui.warn(warning)
 
 

@@ -19,7 +19,7 @@ from pathlib import Path
 from ...engine.session.session import Session
 from ...local.spool import refuse_full
 from ...observed.clients.patroni import CONFIG, LASTING, LEADER, SYNC, PatroniScope, Scopes, selection
-from ...plan.step import LossNote
+from ...plan.step import Note
 from ...values import untrusted
 from . import old_keys, patroni
 from .old_keys import OldKeys
@@ -70,7 +70,7 @@ class Pause:
             yield from (request("del", key) for key in keys.keys)
             yield from (request("put", scope.prefix + name, value) for name, value in values.items())
 
-    def notes(self) -> Iterator[str]:
+    def notes(self) -> Iterator[str | Note]:
         """Say which keys with a lease come back, and what becomes of each scope."""
         yield from self.old.notes(with_patroni=False)
         for scope, record in self._new_scopes():
@@ -110,11 +110,11 @@ def changed_leaders(old: OldKeys, later: OldKeys) -> Iterator[str]:
             yield f"{old.scopes[prefix]} would promote {old_leader}, although {new_leader} has been the primary since"
 
 
-def stale_leaders(old: OldKeys) -> Iterator[str]:
+def stale_leaders(old: OldKeys) -> Iterator[Note]:
     """Warn of the leader keys in data that is moved back as it is."""
     for scope in old.scopes.values():
         if leader := untrusted.key(scope.value(LEADER)):
-            yield LossNote(
+            yield Note.loss(
                 f"{scope} gets its old leader key back, so {leader} becomes the primary. If another member has been the "
                 "primary since, PostgreSQL commits may be lost: then stop Patroni on all hosts first, and start it "
                 f"{2 * scope.seconds('ttl')} s after this task, the last primary first"

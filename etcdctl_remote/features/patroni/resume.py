@@ -30,7 +30,7 @@ from ...observed.clients.patroni import FAILOVER, LEADER, PatroniScope, Scopes
 from ...observed.data import keys
 from ...observed.data.keys import KeyValue
 from ...plan.events import Waiting
-from ...plan.step import Fact, Plan
+from ...plan.step import Note, Plan
 from ...plan.steps.keys import write_unchanged
 from ...values import untrusted
 from ...values.codes import Coded
@@ -46,7 +46,7 @@ MAY_BE_PAUSED = Coded(
     "a Patroni that uses this cluster may be STILL PAUSED, and then does not fail over. Run `start`, which ends the "
     "pause; or `patronictl resume`, once `patronictl list` shows the leader",
 )
-_IF_PAUSED = Fact(
+_IF_PAUSED = Note.fact(
     "if a task has left Patroni paused, this task then promotes its last primary where needed, and ends the pause"
 )
 

@@ -22,7 +22,7 @@ from ...observed.data.copies import (
 )
 from ...observed.diagnosis.best_copy import command_for, describe, start_is_enough
 from ...observed.state import ClusterState
-from ...plan.step import LossNote, Plan
+from ...plan.step import Note, Plan
 from ...values.codes import Coded
 from ...values.dangers import Circumstance, Danger
 from ...values.quantities import pluralize
@@ -88,25 +88,25 @@ def _has_lost_most_keys(newer: DataCopy, older: DataCopy) -> bool:
     return newer.keys is not None and is_loss_of_keys(older.keys or 0, newer.keys)
 
 
-def compare_with(chosen: DataCopy, ranking: CopyRanking) -> Iterator[LossNote]:
+def compare_with(chosen: DataCopy, ranking: CopyRanking) -> Iterator[Note]:
     """Name the best newer copy of the same history, one with over twice the keys, and the last one of a later history."""
     usable = [copy for copy in ranking.copies if copy.usable]
     of_same_cluster = [copy for copy in usable if copy.cluster_id == chosen.cluster_id]
     of_same_history = (copy for copy in of_same_cluster if copy.history_label == chosen.history_label)
     newer_copies = (copy for copy in of_same_history if is_provably_newer(copy, chosen))
     if newer := next((copy for copy in newer_copies if not _has_lost_most_keys(copy, chosen)), None):
-        yield LossNote(
+        yield Note.loss(
             f"{describe(newer)} is newer than {describe(chosen)}: to use it, run {command_for(newer)}"
         )
     largest = max(of_same_cluster, key=lambda copy: copy.keys or 0, default=None)
     if largest and largest.keys and chosen.keys is not None and largest.keys > 2 * chosen.keys:
-        yield LossNote(
+        yield Note.loss(
             f"{describe(largest)} has {pluralize(largest.keys, 'key')}, and this backup only {chosen.keys}: to use that "
             f"copy, run {command_for(largest)}"
         )
     not_after_data_loss = (copy for copy in usable if copy.history_label != AFTER_LOSS)
     last_written = max((chosen, *not_after_data_loss), key=written_at)
     if last_written.cluster_id != chosen.cluster_id:
-        yield LossNote(
+        yield Note.loss(
             f"{last_written.name} is a later copy, from another history: to use it, run {command_for(last_written)}"
         )

@@ -14,7 +14,7 @@ from ...engine.rollout.restore_state import RestoreNote
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.session import Session
 from ...errors import Failed, Problem
-from ...plan.step import Fact, Plan, ignore_progress
+from ...plan.step import Note, Plan, ignore_progress
 from ...plan.steps.restore import replaces_data
 
 
@@ -37,7 +37,7 @@ class VerificationPart(Part):
         # After an undo by renames, each member has what it had before, even if the members differed.
         if note is None or note.renaming_back or replaces_data(plan):
             return Plan("")
-        return Plan("", notes=(Fact(f"the members are compared, and the rest of {note} is done"),))
+        return Plan("", notes=(Note.fact(f"the members are compared, and the rest of {note} is done"),))
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
         if not self.forecast(plan).notes:  # the forecast has a note only if a comparison is due

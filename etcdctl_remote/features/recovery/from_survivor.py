@@ -13,7 +13,7 @@ from ...observed.diagnosis import data_loss
 from ...observed.diagnosis.member_lists import nodes_with_wrong_list
 from ...observed.state import ClusterState, Data, HostState
 from ...plan import conditions
-from ...plan.step import Detail, Plan, Stage
+from ...plan.step import Note, Plan, Stage
 from ...values.dangers import Danger, Purpose
 from ...values.quantities import pluralize
 from ..backups.steps.recover import CrashesEtcd, Unreadable
@@ -161,9 +161,10 @@ def hint_next_best(logs: Mapping[str, Survivor], best: Survivor) -> Iterator[Non
         raise
 
 
-def log_notes(state: ClusterState, logs: Mapping[str, Survivor], chosen: str = "") -> Iterator[str]:
+def log_notes(state: ClusterState, logs: Mapping[str, Survivor], chosen: str = "") -> Iterator[str | Note]:
     for name, host in state.hosts.items():
-        yield Detail(f"{name}: {_describe_data(host, logs.get(name))}{', chosen' if name == chosen else ''}")
+        mark = ", chosen" if name == chosen else ""
+        yield Note("detail", f"{name}: {_describe_data(host, logs.get(name))}{mark}")
 
 
 def _describe_data(host: HostState, log: Survivor | None) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 
 from ...observed.data.keys import Keys, KeyValue, Selection
-from ...plan.step import Fact, Plan, Stage, Step
+from ...plan.step import Note, Plan, Stage, Step
 from ...plan.steps.keys import WriteKeys
 from ...values import untrusted
 from ...values.dangers import Circumstance, Danger, Purpose
@@ -57,7 +57,7 @@ class KeyPlanner:
         plan = Plan(
             f"restore keys from {self.request.origin}",
             (Stage("Write the keys", self._steps(chosen)),),
-            (Fact(counts), *self._left_out_notes(changed, differing)),
+            (Note.fact(counts), *self._left_out_notes(changed, differing)),
             if_empty="the notes say which keys were left out" if changed else "no key is missing",
         )
         missing, present = self._missing_and_present(chosen)

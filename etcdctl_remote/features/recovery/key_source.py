@@ -15,6 +15,7 @@ from ...etcd.api.gateway import ERRORS, MemberApi
 from ...etcd.files.revisions import Revisions
 from ...observed.data import keys
 from ...observed.data.keys import Keys, KeyValue, Selection
+from ...plan.step import Note
 from ...values import untrusted
 from ...values.ending import Ending
 from ...values.quantities import size
@@ -54,7 +55,7 @@ class KeyRequest:
     """Whether another Kubernetes cluster may have written the source. This is known once the source is read."""
     resumes: bool = False
     """Whether the hosts record an unfinished restore of the same namespace."""
-    reasons: tuple[str, ...] = ()
+    reasons: tuple[str | Note, ...] = ()
     """The plan's notes on a source that the task has chosen."""
 
     @property

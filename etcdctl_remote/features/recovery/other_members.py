@@ -15,7 +15,7 @@ from ...observed.member.matching import peer_url
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
-from ...plan.step import LossNote
+from ...plan.step import Note
 from ...values import untrusted
 
 
@@ -40,10 +40,10 @@ def _unlisted_members(installation: Installation, state: ClusterState) -> dict[s
     }
 
 
-def notes(installation: Installation, state: ClusterState) -> Iterator[str]:
+def notes(installation: Installation, state: ClusterState) -> Iterator[str | Note]:
     """Name the old members that must stay off."""
     if former := [f"{name} ({url})" for url, name in _unlisted_members(installation, state).items()]:
-        yield LossNote(
+        yield Note.loss(
             f"former members that are not in the inventory: {', '.join(former)}. Keep each one off for good, or you will "
             "have two live clusters"
         )

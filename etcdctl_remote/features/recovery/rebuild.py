@@ -31,7 +31,7 @@ from ...errors import Problem
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
 from ...plan.permit import permit_for_steps
-from ...plan.step import Gate, LossNote, Plan, Stage, Step
+from ...plan.step import Gate, Note, Plan, Stage, Step
 from ...plan.steps.data import ASIDE
 from ...plan.steps.node import Remove
 from ...plan.steps.restore import PREPARED, Places, PrepareData, SwapData
@@ -313,10 +313,10 @@ def undo_note(job: Rebuild) -> str:
     return note
 
 
-def lost_undo_notes(job: Rebuild) -> Iterator[LossNote]:
+def lost_undo_notes(job: Rebuild) -> Iterator[Note]:
     """Warn that the last finished restore or recovery can no longer be undone after this one."""
     if former := _former_run(job):
-        yield LossNote(
+        yield Note.loss(
             f"the data from before {former} stays in {former.aside}, but no undo reaches it any more: "
             f"`restore --from NODE:{former.aside}` does"
         )

@@ -42,7 +42,7 @@ from ...etcd.files.bbolt import size_for_quota
 from ...local.background import start_in_background
 from ...observed.state import ClusterState
 from ...plan.quorum_gate import Risk
-from ...plan.step import LossNote, Plan, Stage
+from ...plan.step import Note, Plan, Stage
 from ...values.codes import Coded
 from ...values.dangers import Circumstance, Danger
 from ..backups.drill import DrillSite
@@ -132,8 +132,8 @@ def _refuse_unfit(cluster: ClusterSpec, backup: FetchedBackup) -> None:
 def plan(job: Rebuild, backup: FetchedBackup, trial: DrillResult | None) -> Plan:
     """Prepare while the old cluster serves; then stop all members, swap the data, and start all."""
     cluster = job.cluster
-    notes = (
-        LossNote(
+    notes: tuple[str | Note, ...] = (
+        Note.loss(
             f"{cluster.name} is unavailable to all clients for some seconds, while it switches to the prepared data; "
             f"{rebuild.undo_note(job)}",
             restates=Risk.OUTAGE.value,

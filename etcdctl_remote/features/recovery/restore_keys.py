@@ -31,7 +31,7 @@ from ...observed.clients.patroni import Scopes
 from ...observed.data.keys import Keys, Selection
 from ...observed.data.quota import advise_raising, running_quota
 from ...observed.state import ClusterState
-from ...plan.step import Fact, Plan
+from ...plan.step import Note, Plan
 from ...plan.steps.keys import WriteKeys, WriteResults
 from ...values.codes import Coded
 from ...values.quantities import size
@@ -51,7 +51,7 @@ from .kubernetes.source_checks import (
 )
 from .source_search import Source, SourceSearch
 
-_CHOOSES_ITSELF = Fact(
+_CHOOSES_ITSELF = Note.fact(
     "without `--from` and `--revision`, the task looks for the last deletion of these keys"
 )
 

@@ -9,7 +9,7 @@ from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
 from ...engine.session.session import Session
 from ...observed.state import ClusterState
-from ...plan.step import LossNote
+from ...plan.step import Note
 from ...plan.steps.restore import RAISE
 
 MIN_REVISION_GAP = 10_000_000
@@ -64,16 +64,16 @@ def member_flags(name: str, peer_urls: str, initial_cluster: str, token: str) ->
     )
 
 
-def restart_notes(cluster: ClusterSpec) -> Iterator[str]:
+def restart_notes(cluster: ClusterSpec) -> Iterator[Note]:
     """Say which clients to restart if this etcd version cannot raise revisions."""
     if not can_raise(cluster.version):
-        yield LossNote(f"etcd {cluster.version} cannot raise revisions: {RESTART}")
+        yield Note.loss(f"etcd {cluster.version} cannot raise revisions: {RESTART}")
 
 
 def tell_restarts(session: Session) -> None:
     """Repeat `restart_notes` at the end of a run."""
-    for line in restart_notes(session.cluster):
-        session.ui.tell(line)
+    for note in restart_notes(session.cluster):
+        session.ui.tell(note.text)
 
 
 def implausible_notes(state: ClusterState, at: datetime) -> Iterator[str]:

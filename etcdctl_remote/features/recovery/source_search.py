@@ -23,7 +23,7 @@ from ...observed.data.copies import CopyKind, DataCopy, rank, written_at
 from ...observed.data.keys import Selection
 from ...observed.host.unit_state import Connect
 from ...observed.state import ClusterState
-from ...plan.step import Fact
+from ...plan.step import Note
 from ...values import untrusted
 from ...values.codes import Coded
 from ...values.quantities import pluralize
@@ -170,8 +170,8 @@ class SourceSearch:
         request = replace(self.request, source=deletion.before, reasons=reasons)
         return request, read_former(request, self.member)
 
-    def _why_revision(self, deletion: Deletion, history: KeyHistory) -> Iterator[str]:
-        yield Fact(
+    def _why_revision(self, deletion: Deletion, history: KeyHistory) -> Iterator[str | Note]:
+        yield Note.fact(
             f"revision {deletion.before} is the cluster's history just before the last deletion: {deletion}"
         )
         earlier = [other for other in history.undoable if other is not deletion and other.missing]
@@ -183,7 +183,7 @@ class SourceSearch:
                 f"{self.request.command(largest.before)}"
             )
         if history.start > 1:
-            yield Fact(
+            yield Note.fact(
                 f"the history begins at revision {history.start}. For keys that were deleted earlier, give `--from` a "
                 "backup from `backup.list`"
             )
@@ -303,8 +303,8 @@ def _several_deletions(message: str, commands: Mapping[str, str]) -> Refused:
     return mark_unchanged(Refused(Coded("several-deletions", message), hint, commands))
 
 
-def _why_backup(copy: DataCopy, history: KeyHistory) -> Fact:
-    return Fact(
+def _why_backup(copy: DataCopy, history: KeyHistory) -> Note:
+    return Note.fact(
         f"the cluster's history begins at revision {history.start}, too late for these keys. {copy.name}, taken on "
         f"{copy.written:%Y-%m-%d at %H:%M} UTC, is its newest backup from before their deletion"
     )

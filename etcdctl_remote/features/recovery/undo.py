@@ -40,7 +40,7 @@ from ...local.spool import refuse_full
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState, quorum
 from ...plan.quorum_gate import Risk
-from ...plan.step import LossNote, Plan, Stage
+from ...plan.step import Note, Plan, Stage
 from ...plan.steps.data import ASIDE
 from ...values.dangers import Circumstance, Danger, Purpose
 from ..backups.marking import mark_undone
@@ -210,11 +210,11 @@ def plan(job: Rebuild, old_state: ClusterState, best: Survivor) -> Plan:
     )
     notes = (
         f"this undoes {describe_run(job.interrupted_run or job.note, job.at)}",
-        LossNote(
+        Note.loss(
             f"{cluster.name} is unavailable to all clients for some seconds, while it switches to the prepared data",
             restates=Risk.OUTAGE.value,
         ),
-        LossNote(
+        Note.loss(
             f"{_describe_loss(job)}; the current data is moved aside to "
             f"{job.members[best.node].data}/{ASIDE}.{stamp_of(job.at)}-undone",
             restates=_describe_loss(job),
@@ -265,7 +265,7 @@ def _check_old_keys(job: Rebuild, pause: Pause, why: str) -> Plan:
             "fix that. Or stop Patroni on all hosts, and let etcd run until Patroni's keys have expired. Then run the "
             "task again",
         )
-    dangers = (Danger(Circumstance.STALE_LEADER, line) for line in stale_leaders(pause.old))
+    dangers = (Danger(Circumstance.STALE_LEADER, note.text) for note in stale_leaders(pause.old))
     return Plan("", notes=tuple(pause.old.notes(with_patroni=True))).with_dangers(dangers)
 
 

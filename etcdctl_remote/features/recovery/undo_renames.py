@@ -21,7 +21,7 @@ from ...errors import Failed, Refused
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import conditions
-from ...plan.step import LossNote, Plan, Stage
+from ...plan.step import Note, Plan, Stage
 from ...plan.steps.data import ASIDE
 from ...plan.steps.node import Remove, StartEtcd, WriteFiles
 from ...plan.steps.restore import Places, PutBack
@@ -112,8 +112,8 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
     danger = Danger(
         Purpose.LOSES_WRITES, f"all data written to {cluster.name} since that restore will be lost"
     )
-    notes = (
-        LossNote(f"all data written to {cluster.name} since {note} will be lost", restates=danger),
+    notes: tuple[str | Note, ...] = (
+        Note.loss(f"all data written to {cluster.name} since {note} will be lost", restates=danger),
         "all members start with their previous data; the current data is moved aside to "
         f"{data_dir}/{ASIDE}.{_undone_stamp(at)}",
         *revisions.restart_notes(cluster),

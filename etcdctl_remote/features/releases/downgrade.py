@@ -29,7 +29,7 @@ from ...engine.session.session import ConfirmedSession, Session, require_address
 from ...observed.state import ClusterState
 from ...plan import conditions
 from ...plan.permit import risks
-from ...plan.step import LossNote, Plan, Stage
+from ...plan.step import Note, Plan, Stage
 from ..clients import endpoint_change
 from . import release_change, upgrade_path, version_conditions
 from .auth_check import refuse_status_denied
@@ -108,7 +108,7 @@ def plan(change: ReleaseChange, preparation: Plan, state: ClusterState) -> Plan:
         (*preparation.stages, *restarts.stages),
         (
             undo_note,
-            LossNote(
+            Note.loss(
                 f"etcd {target.minor_version} cannot restore backups of {highest.minor_version}: run `backup` afterwards"
             ),
             *advisories.known_issues(target),

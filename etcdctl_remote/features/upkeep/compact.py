@@ -26,7 +26,7 @@ from ...observed.state import ClusterState
 from ...plan.events import AtRevision
 from ...plan.requests.choice import member_api
 from ...plan.requests.interface import COMPACTED, Requests
-from ...plan.step import Fact, LossNote, Plan, Stage
+from ...plan.step import Note, Plan, Stage
 from ...values.dangers import Circumstance, Danger
 from . import revision_times
 from .steps.upkeep import Compact
@@ -51,7 +51,7 @@ def compact(session: Session, consent: Consent, request: CompactRequest) -> Plan
     current, revision, source = _choose_revision(session, state, request)
     plan = Plan(f"compact {session.cluster.name} to revision {revision}{source}")
     if is_compacted(session, state, revision):
-        return plan.with_notes([Fact(f"the history before revision {revision} is already compacted")])
+        return plan.with_notes([Note.fact(f"the history before revision {revision} is already compacted")])
     plan = replace(plan, stages=(stage(state, revision),)).with_dangers(find_apiserver(session, state))
     plan = plan.with_notes([describe_discarded(revision, current), *_unchecked_notes(state)])
     carried_out = bool(confirm_and_execute(session, consent, plan, state))
@@ -101,9 +101,9 @@ def stage(state: ClusterState, revision: int) -> Stage:
     return Stage(f"Discard history before revision {revision}", steps)
 
 
-def describe_discarded(revision: int, current: int) -> str:
+def describe_discarded(revision: int, current: int) -> Note:
     later_history = "" if revision == current else f" The later history, up to revision {current}, is kept."
-    return LossNote(
+    return Note.loss(
         f"clients that watch or read from before revision {revision} must list their keys again (Kubernetes does that "
         f"by itself).{later_history} Current keys and values are kept. Only a backup can bring the discarded history back"
     )

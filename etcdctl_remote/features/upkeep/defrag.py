@@ -26,7 +26,7 @@ from ...observed.data.quota import is_filled_by_free_pages
 from ...observed.state import ClusterState, HostState
 from ...plan import conditions
 from ...plan.permit import risks
-from ...plan.step import Fact, Plan
+from ...plan.step import Note, Plan
 from ...values.quantities import size
 from . import defrag_steps, defrag_time
 from .defrag_steps import DefragLimits, DefragState
@@ -126,11 +126,13 @@ def _due(cluster: ClusterSpec, databases: DefragState, thresholds: Thresholds) -
     ]
 
 
-def _not_worth_notes(databases: DefragState, nodes: Iterable[str], thresholds: Thresholds) -> Iterator[str]:
+def _not_worth_notes(
+    databases: DefragState, nodes: Iterable[str], thresholds: Thresholds
+) -> Iterator[str | Note]:
     for name in nodes:
         if endpoint := databases.state.hosts[name].endpoint:
             free_percent = 100 * (endpoint.db_size - endpoint.db_in_use) // max(endpoint.db_size, 1)
-            yield Fact(
+            yield Note.fact(
                 f"{name}: {size(endpoint.db_size)}, {free_percent} % of it free: "
                 f"not worth defragmenting (needs {thresholds})"
             )

@@ -35,7 +35,7 @@ from ...observed.state import ClusterState
 from ...plan import conditions
 from ...plan.permit import planned_permit
 from ...plan.quorum_gate import Act, Intent
-from ...plan.step import Fact, Plan, Stage
+from ...plan.step import Note, Plan, Stage
 from ...plan.steps.node import StartEtcd
 from ..deploy.restart import refuse_too_few, refuse_unfit
 from .boot import Boot, read_boot
@@ -116,9 +116,9 @@ def plan(
     stages = list(OurInstallation(session, desired).restart_trials(state, due))
     for name in due:
         stages += _plan_turn(session, desired, state, request, name=name, due=due)
-    notes: list[str] = []
+    notes: list[str | Note] = []
     if spared := [name for name in names if name not in (*due, *unreachable)]:
-        notes.append(Fact(f"the system asks for no reboot on {', '.join(spared)}"))
+        notes.append(Note.fact(f"the system asks for no reboot on {', '.join(spared)}"))
     notes += _client_notes(desired, due)
     notes += [f"{name} is left out: {state.unreachable[name]}" for name in unreachable]
     title = f"reboot {', '.join(due) or 'no host'} of {desired.cluster.name}"

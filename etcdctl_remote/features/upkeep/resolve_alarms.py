@@ -35,7 +35,7 @@ from ...observed.rows import alarms_by_member
 from ...observed.state import ClusterState, Data
 from ...plan.permit import Permit, risks
 from ...plan.quorum_view import quorum_view
-from ...plan.step import Fact, Plan, Stage
+from ...plan.step import Note, Plan, Stage
 from ...values.dangers import Circumstance, Danger
 from ...values.quantities import size
 from . import compact, defrag_steps
@@ -64,7 +64,9 @@ def resolve(session: Session, consent: Consent) -> Plan:
     if not case.kinds:
         return Plan(
             _title(session.cluster, case),
-            notes=(Fact("no alarm is active; to check that the members hold the same data, run `compare`"),),
+            notes=(
+                Note.fact("no alarm is active; to check that the members hold the same data, run `compare`"),
+            ),
         )
     comparison_warning = refuse_different(session, consent, state) if CORRUPT in case.kinds else ""
     databases = defrag_steps.observe_databases(
@@ -119,7 +121,7 @@ def _without_alarms(state: ClusterState) -> ClusterState:
 def plan(cluster: ClusterSpec, databases: DefragState, case: AlarmCase, *dangers: Danger) -> Plan:
     """Plan all steps, assuming that the compaction does not make the databases smaller."""
     current, _ = compact.require_revision(databases.state)
-    notes: list[str] = list(dangers)
+    notes: list[str | Note] = list(dangers)
     if case.full_nodes:
         notes.append(compact.describe_discarded(current, current))  # all history is discarded
     notes += defrag_steps.api_server_notes(databases.state, case.full_nodes)

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from ...engine.session.session import Session
     from ...plan.canary import CanaryReport
     from ...plan.events import Event, Listener
-    from ...plan.step import Plan
+    from ...plan.step import Note, Plan
 
     Operation = Callable[[Session, Consent], Plan]
 
@@ -171,7 +171,7 @@ def run_and_report(
             path, policy, ui=ui, arguments=arguments, needs=[operation, _run_with_parts]
         ) as session:
             # Each of these is called with every plan that is shown.
-            followers = [numbers.follow, lambda plan: shown_notes.update(plan.notes)]
+            followers = [numbers.follow, lambda plan: shown_notes.update(plan.note_texts)]
             consent = _consent_for(session, out, flags, followers)
             plan = _run_with_parts(session, consent, policy, operation)
             if _has_failed(plan, canary.report) and session.journal:
@@ -254,7 +254,7 @@ def finish(
     from ...console.run.plans import document
 
     if plan.left_out or not plan:
-        tell_notes(out, (note for note in plan.notes if note not in shown_notes))
+        tell_notes(out, (note for note in plan.notes if str(note) not in shown_notes))
     outcome = on_success if plan else "nothing to do"
     if plan.left_out:  # nodes that the plan had to skip
         outcome = f"{on_success if plan else 'nothing was started'}; left out: {' '.join(plan.left_out)}"
@@ -275,21 +275,21 @@ def _has_failed(plan: Plan, report: CanaryReport | None) -> bool:
 def exit_if_undone(ui: UserInterface) -> None:
     """For a task without a plan: if its session had to leave work out, warn of it and exit with 1."""
     for part in ui.work_left:
-        for note in part.notes:
+        for note in part.note_texts:
             ui.warn(note)
     if ui.work_left:
         raise Exit(code=1)
 
 
-def tell_notes(out: Output, notes: Iterable[str]) -> None:
+def tell_notes(out: Output, notes: Iterable[str | Note]) -> None:
     """Show each note as a warning, unless it only states a fact."""
-    from ...plan.step import Fact
+    from ...plan.step import Note
 
     for note in notes:
-        if isinstance(note, Fact):
-            out.note(note)
+        if isinstance(note, Note) and note.kind == "fact":
+            out.note(note.text)
         else:
-            out.warn(note)
+            out.warn(str(note))
 
 
 def user_interface(out: Output, listen: Listener | None = None) -> UserInterface:

@@ -26,7 +26,7 @@ def document(cluster: ClusterSpec, issuance: Issuance) -> dict[str, object]:
         "certificate": certificate.certificate_pem.decode(),
         "store": str(issuance.store_entry),
         "files": [str(path) for path in issuance.bundle.paths] if issuance.bundle else [],
-        "notes": list(issuance.notes),
+        "notes": list(map(str, issuance.notes)),
     }
     return {**fields, **sections(cluster, issuance)}
 

@@ -10,7 +10,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
-from ....plan.step import LossNote, Plan
+from ....plan.step import Note, Plan
 from ....values import untrusted
 from ....values.dangers import Circumstance, Danger
 from . import places
@@ -44,7 +44,7 @@ def judge(writes: Writes, live: LiveObjects, naming: Naming) -> Plan:
     """Return the notes and dangers of these writes. They are the same for `--namespace`, `--prefix` and `--key`."""
     objects = writes.objects
     unfinished = (obj for obj in objects.values() if obj.unfinished)
-    notes: list[str] = [
+    notes: list[str | Note] = [
         *as_warnings(f"{naming.the(job)} was unfinished, and will run again" for job in unfinished),
         *as_warnings(_claims_without_volume(objects, live, naming)),
     ]
@@ -72,7 +72,7 @@ def _bindings(writes: Writes, live: LiveObjects, naming: Naming) -> Plan:
     namespace_stayed = live.get({obj.place.namespace_key for obj in bindings}) and not writes.resumed
     if is_cluster_wide or namespace_stayed:
         return Plan("").with_dangers([Danger(Circumstance.LETS_IN, sentence)])
-    return Plan("", notes=(LossNote(sentence),))
+    return Plan("", notes=(Note.loss(sentence),))
 
 
 def _volumes(writes: Writes, live: LiveObjects, naming: Naming) -> Plan:
@@ -85,16 +85,16 @@ def _volumes(writes: Writes, live: LiveObjects, naming: Naming) -> Plan:
             harmless.append(f"{naming.the(volume)} {fate}, but its disk is retained")
         else:
             harmful.append(f"{naming.the(volume)} {fate}, and Kubernetes then deletes its disk")
-    dangers = (Danger(Circumstance.DELETES_DISK, line) for line in as_warnings(harmful))
+    dangers = (Danger(Circumstance.DELETES_DISK, note.text) for note in as_warnings(harmful))
     return Plan("", notes=tuple(as_warnings(harmless))).with_dangers(dangers)
 
 
-def as_warnings(sentences: Iterable[str]) -> Iterator[LossNote]:
+def as_warnings(sentences: Iterable[str]) -> Iterator[Note]:
     """Turn sentences of one kind into warnings. The last that is shown counts the others."""
     lines = list(sentences)
     if len(lines) > MAX_WARNINGS:
         lines[MAX_WARNINGS - 1] += f" (and {len(lines) - MAX_WARNINGS} more of this kind)"
-    return map(LossNote, lines[:MAX_WARNINGS])
+    return map(Note.loss, lines[:MAX_WARNINGS])
 
 
 def _claims_without_volume(writes: Objects, live: LiveObjects, naming: Naming) -> Iterator[str]:

@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
 from ....errors import Refused, mark_unchanged
-from ....plan.step import Fact, LossNote, Plan
+from ....plan.step import Note, Plan
 from ....values import untrusted
 from ....values.codes import Coded
 from ....values.dangers import Circumstance, Danger
@@ -37,7 +37,7 @@ def review_keys(
     orphans = obstacles.orphans(writes, former, live)
     disowned = obstacles.find_disowned(overwrites, writes, live)
     notes = [
-        Fact(f"objects of Kubernetes: {by_kind(writes.values())}"),
+        Note.fact(f"objects of Kubernetes: {by_kind(writes.values())}"),
         ANNOUNCEMENT,
         *effects.as_warnings(_namespace_warnings(writes, live)),
     ]
@@ -46,7 +46,7 @@ def review_keys(
         "their owners are gone": list(orphans.values()),
     }
     notes += (
-        LossNote(f"Kubernetes will delete these again, because {cause}: {naming.listed(objects)}")
+        Note.loss(f"Kubernetes will delete these again, because {cause}: {naming.listed(objects)}")
         for cause, objects in deleted_again.items()
         if objects
     )
@@ -69,13 +69,13 @@ def _deleted_by_overwrite(present: Objects, naming: Naming) -> Iterator[Danger]:
 def _written_anyway(blocked: Collection[KubeObstacle], naming: Naming) -> Plan:
     """Name the objects that `--namespace` would leave out. Those that would break others are a danger."""
 
-    def lines(*, harmful: bool) -> Iterator[LossNote]:
+    def lines(*, harmful: bool) -> Iterator[Note]:
         chosen = (obstacle for obstacle in blocked if obstacle.harms_others is harmful)
         return effects.as_warnings(
             f"{naming.listed(each.objects)}: {each.cause}; {each.remedy}" for each in chosen
         )
 
-    dangers = (Danger(Circumstance.BREAKS_OBJECTS, line) for line in lines(harmful=True))
+    dangers = (Danger(Circumstance.BREAKS_OBJECTS, note.text) for note in lines(harmful=True))
     return Plan("", notes=tuple(lines(harmful=False))).with_dangers(dangers)
 
 
@@ -163,22 +163,22 @@ class NamespaceReview:
         what = f"{pluralize(count, 'object')} of {self._label}" if count else f"the namespace {self._label}"
         return f"restore {what} from {self.request.origin}"
 
-    def _counts(self, chosen: Objects, missing: Objects) -> Iterator[str]:
+    def _counts(self, chosen: Objects, missing: Objects) -> Iterator[str | Note]:
         left_to_controllers = {key: obj for key, obj in missing.items() if is_left_to_controllers(obj)}
         lasting = {key: obj for key, obj in self.former.items() if not is_left_to_controllers(obj)}
         source = f"{self._label} in {self.request.origin}"
         if chosen and lasting.keys() <= missing.keys():  # the whole namespace is missing
-            yield Fact(f"{source}: {by_kind(lasting.values())}")
+            yield Note.fact(f"{source}: {by_kind(lasting.values())}")
         elif chosen:
-            yield Fact(
+            yield Note.fact(
                 f"{len(chosen)} of the {pluralize(len(lasting), 'object')} of {source}: {by_kind(chosen.values())}"
             )
         if left_to_controllers:
-            yield Fact(f"left to the controllers: {by_kind(left_to_controllers.values())}")
+            yield Note.fact(f"left to the controllers: {by_kind(left_to_controllers.values())}")
         if chosen:
             yield ANNOUNCEMENT
 
-    def _kept_notes(self, differ: Objects) -> Iterator[str]:
+    def _kept_notes(self, differ: Objects) -> Iterator[str | Note]:
         kept = {key: obj for key, obj in differ.items() if not is_left_to_controllers(obj)}
         if self.request.overwrite or not kept:
             return
@@ -186,7 +186,7 @@ class NamespaceReview:
         present = self.live.get(kept)
         same_uid = {key for key, obj in present.items() if not obj.opaque and obj.uid == kept[key].uid}
         if same_uid:  # controllers write to most objects, also straight after a restore
-            yield Fact(
+            yield Note.fact(
                 f"changed since, but with the same UID, and kept without `--overwrite`: {pluralize(len(same_uid), 'object')}"
             )
         if others := _without(kept, same_uid):
@@ -194,13 +194,13 @@ class NamespaceReview:
             yield f"objects with another value are kept, unless you add `--overwrite`: {names}"
         yield from effects.as_warnings(effects.kept_claim_warnings(kept, present, self.live, naming))
 
-    def _left_out_notes(self, blocked: Collection[KubeObstacle], orphans: Objects) -> Iterator[str]:
+    def _left_out_notes(self, blocked: Collection[KubeObstacle], orphans: Objects) -> Iterator[str | Note]:
         naming = Naming(self.name)
         for obstacle in blocked:
             names = naming.listed(obstacle.objects)
-            yield LossNote(f"left out: {names}, because {obstacle.cause}; {obstacle.remedy}")
+            yield Note.loss(f"left out: {names}, because {obstacle.cause}; {obstacle.remedy}")
         if orphans:
-            yield LossNote(
+            yield Note.loss(
                 f"left out, because their owners do not come back: {naming.listed(orphans.values())}"
             )
 

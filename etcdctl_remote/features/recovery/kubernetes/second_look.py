@@ -18,7 +18,7 @@ from ....engine.session.progress import single_stage
 from ....engine.session.session import ConfirmedSession
 from ....errors import Failed
 from ....observed.data.keys import Keys
-from ....plan.step import Fact, Plan, Stage
+from ....plan.step import Note, Plan, Stage
 from ....plan.steps.keys import SkipReason, WriteKeys, WriteResults
 from ....values.quantities import pluralize
 from . import controllers, obstacles, order, places
@@ -28,7 +28,7 @@ from .objects import KubeObject, Objects, OwnerIndex
 
 WAIT = 30.0
 """Seconds that the controllers get. The garbage collector needs as long to notice a new definition."""
-ANNOUNCEMENT = Fact(
+ANNOUNCEMENT = Note.fact(
     f"after {WAIT:g} s the task looks again, and writes once more what the garbage collector has taken"
 )
 

@@ -12,7 +12,7 @@ from etcdctl_remote.console.run import plans
 from etcdctl_remote.console.terminal.style import Paint, ansi, plain
 from etcdctl_remote.plan.permit import Permit
 from etcdctl_remote.plan.quorum_gate import Act, Intent, Risk
-from etcdctl_remote.plan.step import LossNote, Plan, Progress, Stage
+from etcdctl_remote.plan.step import Note, Plan, Progress, Stage
 from etcdctl_remote.remote.host import Host
 
 NEW_FILE_DIFF = (
@@ -208,8 +208,8 @@ def test_a_stage_that_reverts_another_edit_is_not_folded():
 
 
 def test_loss_warning_comes_last_and_needs_no_cluster_name():
-    # A `LossNote` says what the plan can cost, such as data.
-    plan = Plan("p", notes=(LossNote("history is lost"), "a remark"))
+    # A loss says what the plan can cost, such as data.
+    plan = Plan("p", notes=(Note.loss("history is lost"), "a remark"))
     assert render(plan) == "p\nnote: a remark\nnothing to do\n\nwarning: history is lost"
     assert plans.document(plan)["notes"] == ["history is lost", "a remark"]
     assert plans.document(plan)["confirm"] is False
@@ -217,7 +217,7 @@ def test_loss_warning_comes_last_and_needs_no_cluster_name():
 
 def test_a_loss_is_shown_although_the_plan_lacks_the_danger_that_it_restates():
     """A note that `restates` a danger is shown in its place. This plan has only the note."""
-    assert plans.losses(Plan("p", notes=(LossNote("no service", restates=Risk.OUTAGE.value),))) == [
+    assert plans.losses(Plan("p", notes=(Note.loss("no service", restates=Risk.OUTAGE.value),))) == [
         "no service"
     ]
 

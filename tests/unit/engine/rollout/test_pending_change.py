@@ -122,7 +122,7 @@ def test_the_note_goes_when_the_removal_is_done(desired: DesiredState) -> None:
     del world.machines["n3"]
     again = remove(desired, world, "n3")
     assert not again
-    assert "n3 was already removed" in again.notes[0]
+    assert "n3 was already removed" in again.note_texts[0]
     # Replace n3 with n2.
     assert not replace_node(open_session(desired, world), unattended_consent(shown=[]), "n3", "n2")
 

@@ -93,7 +93,7 @@ def test_unhealthy_member_with_correct_files_marks_the_plan_incomplete(tmp_path:
     deploy_plan = plan(desired, hung)
     assert not deploy_plan
     assert deploy_plan.incomplete is True  # the task fails, although it has nothing to do
-    (note,) = deploy_plan.notes
+    (note,) = deploy_plan.note_texts
     assert note.startswith("n3 is running but unhealthy: context deadline exceeded. See `logs --node n3`")
 
     # If the plan has a step for another host, it is not marked as incomplete, but keeps the note.
@@ -102,13 +102,13 @@ def test_unhealthy_member_with_correct_files_marks_the_plan_incomplete(tmp_path:
     deploy_plan = plan(desired, with_host(state, "n3", hung_host))
     assert deploy_plan
     assert deploy_plan.incomplete is False
-    assert deploy_plan.notes == (note,)
+    assert deploy_plan.note_texts == (note,)
 
     # The member may be silent only because its etcdctl is missing.
     without_binaries = replace(hung_host, missing_files=("/usr/local/bin/etcdctl",), releases=frozenset())
     deploy_plan = plan(desired, with_host(state, "n3", without_binaries))
     assert {step.host for step in deploy_plan.steps} == {"n1", "n3"}
-    assert deploy_plan.notes == (), "what is missing is put back by this very plan"
+    assert deploy_plan.note_texts == (), "what is missing is put back by this very plan"
 
 
 def test_a_member_that_has_to_be_replaced_waits_for_the_others(tmp_path: Path) -> None:
@@ -122,7 +122,7 @@ def test_a_member_that_has_to_be_replaced_waits_for_the_others(tmp_path: Path) -
     )
     deploy_plan = plan(desired, with_host(state, "n3", misdirected))
     assert [step.host for step in deploy_plan.steps] == ["n2"]
-    assert deploy_plan.notes[-1].startswith(
+    assert deploy_plan.note_texts[-1].startswith(
         "n3 is skipped for now: etcd has been running with its data in /srv/etcd"
     )
 
@@ -200,9 +200,11 @@ def test_changed_drop_in_restarts_the_member(tmp_path: Path) -> None:
     state = with_host(state, "n1", n1)
     deploy_plan = plan(desired, state)
     assert restart_order(deploy_plan) == ["n1"]
-    assert deploy_plan.notes == (f"n1 has drop-ins, and restarts whenever they change: {drop_in}",)
+    assert deploy_plan.note_texts == (f"n1 has drop-ins, and restarts whenever they change: {drop_in}",)
     changed = replace(desired, cluster=desired_cluster(tmp_path, settings="heartbeat-interval: 200").cluster)
-    assert plan(changed, state).notes == deploy_plan.notes, "n2 and n3 restart too, and have no drop-ins"
+    assert plan(changed, state).note_texts == deploy_plan.note_texts, (
+        "n2 and n3 restart too, and have no drop-ins"
+    )
 
 
 def test_restart_is_refused_if_another_member_goes_down_after_planning(tmp_path: Path) -> None:

@@ -244,7 +244,7 @@ def test_start_ends_a_half_swapped_restore_if_a_majority_serves(
         "Record that the data is in place",
         "Start all members",
     ]
-    assert plan.notes[1:] == (
+    assert plan.note_texts[1:] == (
         "n3 is not in the running cluster: run `sudo systemctl stop etcd` on n3, then `replace-node --name n3`",
     )
 
@@ -259,12 +259,14 @@ def test_start_ends_a_half_swapped_restore_if_a_majority_serves(
 def test_start_says_whether_the_data_is_from_the_backup_or_from_before(deployment: Deployment) -> None:
     plan = Plan("start demo", ())
     before_swap = with_restore_ended(OurInstallation(deployment.session()), observe_notes(deployment), plan)
-    assert before_swap.notes[0].startswith("the data is from before the restore that started on 2026-11-21")
+    assert before_swap.note_texts[0].startswith(
+        "the data is from before the restore that started on 2026-11-21"
+    )
     assert "that the task has ended" in str(before_swap.stages[0].steps[0])
 
     mark_swapped(deployment, "n1", "n2", "n3")
     after_swap = with_restore_ended(OurInstallation(deployment.session()), observe_notes(deployment), plan)
-    assert after_swap.notes[0].startswith(
+    assert after_swap.note_texts[0].startswith(
         "the data on n1, n2, n3 is from the restore that started on 2026-11-21"
     )
     assert "that the data is in place" in str(after_swap.stages[0].steps[0])

@@ -77,4 +77,4 @@ def test_an_undo_names_the_member_that_it_leaves_stopped(deployment, monkeypatch
     plan = plan_undo(deployment, state, monkeypatch)
     assert plan.left_out == ("n3",)
     assert plan.incomplete
-    assert "n3 stays stopped, because its data was not found. Keep old.service off" in plan.notes[0]
+    assert "n3 stays stopped, because its data was not found. Keep old.service off" in plan.note_texts[0]

@@ -191,7 +191,7 @@ def stop_and_delete_logs(world, *names):
 def test_start_forms_the_cluster_and_writes_its_id(operator):
     stop_and_delete_logs(operator.world, *NAMES)
     operator.allow = "starts-empty"
-    assert "starts as a new member" in " ".join(operator.start().notes)
+    assert "starts as a new member" in " ".join(operator.start().note_texts)
     assert operator.world.observe().cluster_ids == {operator.cluster_id: NAMES}
     stop_and_delete_logs(operator.world, *NAMES)  # with a known ID, the same state means lost data
     with pytest.raises(Refused):

@@ -208,7 +208,7 @@ def test_unreachable_node_keeps_its_turn_only_if_already_scheduled(tmp_path: Pat
     world = deployed_world(desired)
     changes = without_n3(world)
     assert (changes.left_out, changes.incomplete) == (("n3",), False)
-    assert changes.notes == ("n3 is skipped: timed out",)
+    assert changes.note_texts == ("n3 is skipped: timed out",)
     run(changes, world)
     assert {each.nodes for each in installed_schedules(desired, world) if each} == {("n1", "n2")}
 

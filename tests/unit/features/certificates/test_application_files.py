@@ -86,8 +86,8 @@ def test_first_issue_says_which_user_must_be_able_to_read_the_key(spec: ClusterS
     ):
         out = tmp_path / (options.name or options.kind)
         (note,) = issue(spec, replace(options, out=str(out)), NOW).notes
-        assert note.startswith(f"only you can read {out / out.name}.key")
-        assert f"runs, into a folder that belongs to {user}" in note
+        assert note.text.startswith(f"only you can read {out / out.name}.key")
+        assert f"runs, into a folder that belongs to {user}" in note.text
     # An export for the operator, and the API server's certificate, get no such note.
     assert export(spec, IssueOptions(out=str(tmp_path / "own")), NOW).notes == ()
     assert issue(spec, IssueOptions(kind="apiserver", out=str(tmp_path / "api")), NOW).notes == ()
@@ -151,5 +151,5 @@ def test_changed_ca_file_prints_a_note_to_restart_applications(spec: ClusterSpec
     store = Store.beside(spec)
     # A CA replacement begins, so ca.crt now holds two CAs.
     store.save(rotation.trust_both(store.prepare(spec, NOW), spec, NOW))
-    (note,) = (note for note in export(spec, IssueOptions(out=out), NOW).notes if "ca.crt" in note)
+    (note,) = (note for note in export(spec, IssueOptions(out=out), NOW).notes if "ca.crt" in str(note))
     assert "restart programs that read this file only at startup (such as kube-apiserver)" in note

@@ -112,10 +112,10 @@ def test_plan_ends_at_the_state_that_waits_for_applications(
     plan = deployment.replace_ca(dry_run=True)
     assert plan.title.endswith("up to state 1 of 3, trust both CAs")
     assert {stage.title.partition(":")[0] for stage in plan.stages} == {"State 1 of 3, trust both CAs"}
-    assert "this run stops with exit code 4 after state 1 of 3" in plan.notes[-1]
+    assert "this run stops with exit code 4 after state 1 of 3" in plan.note_texts[-1]
     assert any(
         "after state 2 and before the last state, issue new certificates for: patroni (serial" in note
-        for note in plan.notes
+        for note in plan.note_texts
     )
 
 
@@ -153,7 +153,7 @@ def test_a_person_confirms_each_lockout_after_a_run_has_stopped_before_it(
         offered = deployment.shown[-1]
         (danger,) = offered.dangers
         assert danger.startswith(f"will be locked out: patroni ({why}")
-        assert any(note.startswith("the safe way: run `certs.") for note in offered.notes)
+        assert any(note.startswith("the safe way: run `certs.") for note in offered.note_texts)
         assert deployment.replace_ca(asker=Person(), dry_run=True).dangers == (danger,)
 
     deployment.replace_ca(asker=Person())
@@ -196,8 +196,8 @@ def test_allowing_lockouts_continues_without_waiting_for_applications(
         deployment.replace_ca(confirm="prod")
     plan = deployment.replace_ca(confirm="demo", allow="locks-out")
     # One note for the lockout by state 2, and one for that by state 3.
-    assert len([note for note in plan.notes if note.startswith("will be locked out: patroni (")]) == 2
-    assert not any("this run stops" in note for note in plan.notes)
+    assert len([note for note in plan.note_texts if note.startswith("will be locked out: patroni (")]) == 2
+    assert not any("this run stops" in note for note in plan.note_texts)
     assert ca_state(deployment) is None
 
 
@@ -375,7 +375,7 @@ def test_locking_a_colleague_out_advises_a_revocation_before_any_new_files(make_
         "certs.revoke --name NAME",
         f"certs.export --name bob --out {tmp_path / 'bob'}",
     ]
-    (note,) = (note for note in deployment.shown[-1].notes if "issue new certificates for: bob" in note)
+    (note,) = (note for note in deployment.shown[-1].note_texts if "issue new certificates for: bob" in note)
     assert "`certs.revoke --name NAME`" in note
 
 

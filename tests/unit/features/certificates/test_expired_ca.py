@@ -42,10 +42,10 @@ def test_expired_ca_is_replaced_and_all_members_restart_together(
 
     assert step_types(plan)[-3:] == [RestartEtcd.__name__] * 3
     assert plan.stages[-1].hosts == ("n1", "n2", "n3")
-    assert any("(new, used immediately because the old CA has expired)" in note for note in plan.notes)
+    assert any("(new, used immediately because the old CA has expired)" in note for note in plan.note_texts)
     assert (
         "all members restart together: clients that are still connected lose service for some seconds"
-        in plan.notes
+        in plan.note_texts
     )
     assert deployment.starts() == {name: count + 1 for name, count in starts_before.items()}
     assert deployment.stored_certificates.authorities != old.authorities
@@ -105,7 +105,7 @@ def test_unreachable_host_is_skipped_and_updated_by_a_later_run(make_deployment:
     deployment.lose("n3")
     plan = deployment.rotate(confirm="demo")
     assert (plan.left_out, plan.incomplete) == (("n3",), True)
-    assert "n3 is left out: no route to host; run the task again when it is back" in plan.notes
+    assert "n3 is left out: no route to host; run the task again when it is back" in plan.note_texts
     assert set(step_hosts(plan)) == {"n1", "n2"}
     deployment.lost.clear()  # n3 is back
     deployment.replace_ca()

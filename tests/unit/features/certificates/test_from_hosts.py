@@ -144,7 +144,7 @@ def test_ca_replacement_refuses_to_lock_out_unknown_applications(
             plan = deployment.replace_ca(pause="before-drop", confirm="demo", allow="locks-out")
             assert any(
                 note.startswith("will be locked out: every application that does not trust")
-                for note in plan.notes
+                for note in plan.note_texts
             )
         else:
             shutil.rmtree(out)

@@ -119,7 +119,7 @@ def test_export_advises_reissuing_an_old_patroni_certificate(spec: ClusterSpec, 
     def warns() -> bool:
         notes = export(spec, IssueOptions(out=str(tmp_path / "out"), name="patroni"), NOW).notes
         line = f"`certs.issue --name patroni --kind patroni --out {tmp_path / 'out'}` issues one without a common name"
-        return any(line in note for note in notes)
+        return any(line in str(note) for note in notes)
 
     assert warns()
     issue(spec, IssueOptions(kind="patroni"), NOW)

@@ -103,14 +103,14 @@ def test_the_plan_on_a_terminal_is_short_and_says_why_members_restart(make_deplo
 
 def test_the_plan_names_each_new_leaf(make_deployment: DeploymentFactory) -> None:
     plan = make_deployment().replace_ca(dry_run=True)
-    leaves = [note.partition(" (")[0] for note in plan.notes if "issuer changed" in note]
+    leaves = [note.partition(" (")[0] for note in plan.note_texts if "issuer changed" in note]
     assert leaves == [f"{kind.value} certificate for {node}" for node in ("n1", "n2", "n3") for kind in Kind]
 
 
 def test_plan_warns_clients_with_the_old_cas_expiry_date(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     day = f"{deployment.stored_certificates.authorities.client.not_after:%Y-%m-%d}"
-    notes = "\n".join(deployment.replace_ca(dry_run=True).notes)
+    notes = "\n".join(deployment.replace_ca(dry_run=True).note_texts)
     assert "clients must trust both the new CA and 'demo etcd CA " in notes
     assert f"in any case after {day}" in notes
     assert "(signs from now on)" in notes
@@ -120,9 +120,11 @@ def test_plan_warns_clients_with_the_old_cas_expiry_date(make_deployment: Deploy
 def test_applications_with_certificates_of_the_old_ca_are_named(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     issue(deployment.cluster, IssueOptions("billing", days=30), datetime.now(UTC))
-    notes = "\n".join(deployment.replace_ca(dry_run=True).notes)
+    notes = "\n".join(deployment.replace_ca(dry_run=True).note_texts)
     assert "after state 2 and before the last state, issue new certificates for: billing (serial " in notes
-    assert "billing" not in "\n".join(deployment.replace_ca(dry_run=True, which=frozenset(("peer",))).notes)
+    assert "billing" not in "\n".join(
+        deployment.replace_ca(dry_run=True, which=frozenset(("peer",))).note_texts
+    )
 
 
 @pytest.mark.parametrize("which", ["client", "peer"])
@@ -314,16 +316,16 @@ def test_plan_lists_the_certificates_an_external_ca_must_sign(
 
     # The plan lists the requests.
     plan = deployment.replace_ca(dry_run=True)
-    signing_notes = [note for note in plan.notes if "to be signed externally, from requests" in note]
+    signing_notes = [note for note in plan.note_texts if "to be signed externally, from requests" in note]
     assert len(signing_notes) == 1
     assert all(
         f"{node}-{kind}" in signing_notes[0]
         for node in ("n1", "n2", "n3")
         for kind in ("server", "peer", "client")
     )
-    assert "the task then stops with exit code 4; when they are signed, run the task again" in plan.notes
+    assert "the task then stops with exit code 4; when they are signed, run the task again" in plan.note_texts
     # The plan was made with a placeholder CA named stand-in, which the operator must not see.
-    assert not [note for note in plan.notes if "stand-in" in note]
+    assert not [note for note in plan.note_texts if "stand-in" in note]
 
     # The run writes the requests, and stops.
     with pytest.raises(

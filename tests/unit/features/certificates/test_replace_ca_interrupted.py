@@ -125,10 +125,10 @@ def test_rollback_goes_back_one_state_from_each_state(
 
     assert ca_state(deployment) is state_after
     assert plan.title == "roll back to the previous certificates of demo"
-    assert any("will be trusted again" in note for note in plan.notes) is (pause == "")
-    assert any("will no longer be trusted" in note for note in plan.notes) is (pause == "before-leaves")
+    assert any("will be trusted again" in note for note in plan.note_texts) is (pause == "")
+    assert any("will no longer be trusted" in note for note in plan.note_texts) is (pause == "before-leaves")
     # No note blames a restart on systemd drop-ins.
-    assert not any("drop-ins" in note for note in plan.notes)
+    assert not any("drop-ins" in note for note in plan.note_texts)
     # From state 2 back to state 1 only the leaves change, and that needs no restart.
     leaves_only = pause == "before-drop"
     plans_restart = any(isinstance(step, RestartEtcd) for stage in plan.stages for step in stage.steps)

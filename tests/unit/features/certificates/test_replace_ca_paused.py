@@ -32,7 +32,9 @@ def test_a_pause_is_kept_and_a_later_run_finishes(
     deployment.replace_ca(pause=pause)
     assert ca_state(deployment) is stopped
     assert deployment.messages[-1].startswith("paused after ")
-    assert "no longer trusted" not in "".join(deployment.shown[-1].notes), "the plan ends where the run does"
+    assert "no longer trusted" not in "".join(deployment.shown[-1].note_texts), (
+        "the plan ends where the run does"
+    )
 
     # Other tasks, and the same command again, keep the state.
     assert not deployment.deploy()

@@ -88,7 +88,7 @@ def test_every_revocation_restarts_the_members_one_by_one(tmp_path: Path) -> Non
     first, make_plan = revoke_and_save(desired, RevokeOptions("app"))
     plan = make_plan(first, world.observe())
     assert sorted(restarted_hosts(plan)) == ["n1", "n2", "n3"]
-    assert plan.notes[-1] == RESTARTS
+    assert plan.note_texts[-1] == RESTARTS
     assert "app (serial" in plan.title
     world.reset_run()
     run(plan, world)
@@ -140,7 +140,7 @@ def test_first_peer_revocation_list_restarts_every_member(tmp_path: Path) -> Non
     later, make_plan = revoke_and_save(desired, RevokeOptions(serial="abc"))
     plan = make_plan(later, world.observe())
     assert sorted(restarted_hosts(plan)) == ["n1", "n2", "n3"]
-    assert RESTARTS in plan.notes
+    assert RESTARTS in plan.note_texts
 
 
 @pytest.mark.parametrize("release", ["3.4.23", "3.5.16", "3.5.30", "3.6.12"])
@@ -179,7 +179,8 @@ def test_revoke_includes_pending_deploy_changes_and_says_so(tmp_path: Path) -> N
     )
     later, make_plan = revoke_and_save(changed, RevokeOptions("app"))
     assert any(
-        "also includes the changes of `deploy`" in note for note in make_plan(later, world.observe()).notes
+        "also includes the changes of `deploy`" in note
+        for note in make_plan(later, world.observe()).note_texts
     )
 
     # With such changes, an unknown serial is refused: it may be an old certificate that a node still uses.

@@ -49,9 +49,9 @@ def test_unknown_serial_is_revoked_if_no_other_changes_are_pending(
     deployment = new_deployment(tmp_path)
     plan = plan_revocation(deployment)
     assert set(plan.hosts) == {"n1", "n2", "n3"}
-    assert plan.notes[0] == UNKNOWN  # the note that no certificate with this serial is known
-    assert plan.notes[-1] == RESTARTS
-    assert not [note for note in plan.notes if "also includes the changes of `deploy`" in note]
+    assert plan.note_texts[0] == UNKNOWN  # the note that no certificate with this serial is known
+    assert plan.note_texts[-1] == RESTARTS
+    assert not [note for note in plan.note_texts if "also includes the changes of `deploy`" in note]
 
 
 def test_unknown_serial_is_refused_while_nodes_differ_from_the_store(tmp_path: Path) -> None:
@@ -135,7 +135,7 @@ def test_imported_list_is_saved_even_if_the_nodes_already_have_it(
     options = RevokeOptions(serial=serial, crl=str(newer))
     consent = unattended_consent(deployment.shown, dry_run=True)
     # `KNOWN_THERE` is the note that every node has this list, so that it is only imported.
-    assert KNOWN_THERE in revoke(deployment.session(), consent, options).notes
+    assert KNOWN_THERE in revoke(deployment.session(), consent, options).note_texts
     assert deployment.stored_certificates.revocations.serials == {"abc"}, "a dry run imports nothing"
 
     # The real run has no steps for the hosts, but saves the list.
@@ -240,7 +240,7 @@ def test_revoking_an_unknown_serial_requires_the_cluster_name(
             )
     assert deployment.world.done == []
     assert deployment.stored_certificates.revocations.serials == frozenset()
-    assert UNKNOWN in deployment.shown[-1].notes
+    assert UNKNOWN in deployment.shown[-1].note_texts
 
     assert revoke(
         deployment.session(),

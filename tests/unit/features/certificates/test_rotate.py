@@ -39,8 +39,8 @@ def test_every_leaf_is_renewed_without_a_restart(make_deployment: DeploymentFact
 
     assert [stage.hosts for stage in plan.stages] == [("n1",), ("n3",), ("n2",)]  # the leader is last
     assert all(isinstance(step, WriteFiles) for stage in plan.stages for step in stage.steps)
-    assert len(plan.notes) == 9  # one for each of the 3 leaves of the 3 nodes
-    assert plan.notes[0] == "server certificate for n1 (requested)"
+    assert len(plan.note_texts) == 9  # one for each of the 3 leaves of the 3 nodes
+    assert plan.note_texts[0] == "server certificate for n1 (requested)"
     assert deployment.starts() == starts_before
     assert all(deployment.served_certificates()[name] != served[name] for name in served)
     assert not deployment.rotate()
@@ -60,7 +60,7 @@ def test_leaves_are_due_in_the_last_third_of_their_validity(make_deployment: Dep
     deployment = make_deployment(born=days_ago(250))  # the leaves are valid for 365 days
     assert not deployment.rotate(Due(within=timedelta(days=30)), dry_run=True)
     plan = deployment.rotate()
-    assert plan.notes[0].startswith("server certificate for n1 (expires in 11")  # the start of about 115
+    assert plan.note_texts[0].startswith("server certificate for n1 (expires in 11")  # the start of about 115
     deployment.assert_never_disrupted()
     deployment.assert_converged()
 
@@ -134,7 +134,8 @@ def test_killed_after_any_step_the_next_run_finishes(make_deployment: Deployment
 
         assert len(step_hosts(plan)) == size - steps_done
         assert any(
-            "differ from the certificate store: an earlier run was interrupted" in note for note in plan.notes
+            "differ from the certificate store: an earlier run was interrupted" in note
+            for note in plan.note_texts
         )
         assert deployment.stored_certificates.leaves == issued
         assert deployment.starts() == starts_before
@@ -155,7 +156,7 @@ def test_names_that_changed_in_the_inventory_reissue_the_leaves_concerned(
         assert [stage.hosts for stage in plan.stages if stage.title.startswith("Switch")] == [("n2",)]
         if task == "rotate":
             assert set(step_hosts(plan)) == {"n2"}
-            assert "server certificate for n2 (names changed: +x.example)" in plan.notes
+            assert "server certificate for n2 (names changed: +x.example)" in plan.note_texts
         assert deployment.starts() == starts_before
         assert "x.example" in deployment.stored_certificates.leaf("n2", Kind.SERVER).names
         deployment.assert_never_disrupted()
@@ -180,7 +181,7 @@ def test_damaged_certificate_file_on_a_host_is_rewritten(
         remove_pki_file(deployment.world, "n2", "server.crt")
     plan = deployment.rotate()
     assert step_hosts(plan) == ["n2"]
-    assert note in plan.notes
+    assert note in plan.note_texts
     assert deployment.stored_certificates.leaves == before
     deployment.assert_converged()
 
@@ -203,7 +204,7 @@ def test_host_certificates_that_differ_from_the_store_are_replaced(
 
     plan = deployment.rotate()
     assert step_hosts(plan) == ["n2"]
-    assert plan.notes[0].startswith("the certificates on n2 differ from the certificate store")
+    assert plan.note_texts[0].startswith("the certificates on n2 differ from the certificate store")
     deployment.assert_converged()
 
 
@@ -213,12 +214,12 @@ def test_plan_advises_replacing_a_ca_in_the_last_third_of_its_validity(
     deployment = make_deployment(born=days_ago(300), pki="leaf_days: 400, ca_days: 400")
     plan = deployment.rotate(FORCED)
     # One note for the CA of the clients, and one for that of the peers.
-    assert sum("replace it with `rotate-certs --ca`" in note for note in plan.notes) == 2
+    assert sum("replace it with `rotate-certs --ca`" in note for note in plan.note_texts) == 2
     deployment.replace_ca(pause="before-drop")
     plan = deployment.rotate(FORCED)
     assert (
         "a CA is being replaced (state 2 of 3, use new certificates): run `rotate-certs --ca` to finish"
-        in plan.notes
+        in plan.note_texts
     )
     deployment.assert_converged()
 

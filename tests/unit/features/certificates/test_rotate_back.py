@@ -33,7 +33,7 @@ def test_rollback_restores_the_previous_leaves_without_a_restart(make_deployment
     second = deployment.served_certificates()
 
     plan = deployment.rotate(back=True)
-    assert plan.notes == ("all certificates (back to generation 0001)",)
+    assert plan.note_texts == ("all certificates (back to generation 0001)",)
     assert deployment.served_certificates() == first
     deployment.assert_converged()
 
@@ -86,7 +86,7 @@ def test_expired_leaves_are_replaced_under_members_that_still_run(make_deploymen
     assert not deployment.world.observe().has_quorum
     plan = deployment.rotate(Due())
     assert [stage.hosts for stage in plan.stages] == [("n1", "n2", "n3")]
-    assert plan.notes[0].startswith("server certificate for n1 (expired on")
+    assert plan.note_texts[0].startswith("server certificate for n1 (expired on")
     assert deployment.starts() == starts
     deployment.assert_converged()
 
@@ -119,7 +119,7 @@ def test_interrupted_renewal_of_expired_leaves_is_finished_by_a_rerun(
         plan = deployment.rotate(Due())
         if steps_done == 5:  # two of three are a quorum, so the third is left to `start`
             assert not plan
-            assert plan.notes == (
+            assert plan.note_texts == (
                 "n3 has crashed, and this task does not start it because its certificates are correct; "
                 "check `logs --node n3`, then run `start`",
             )

@@ -14,7 +14,6 @@ from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.pki import rotation
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.renewal import renew_leaves
-from etcdctl_remote.plan.step import Fact
 from tests import exit_codes
 from tests.simulation.cluster import Machine
 from tests.simulation.deployment import (
@@ -50,8 +49,8 @@ def test_a_member_that_was_stopped_is_not_started(make_deployment: DeploymentFac
     deployment.world.reset_run()
     plan = deployment.rotate(FORCED)
     assert [stage.hosts for stage in plan.stages] == [("n3",), ("n2",), ("n1",)]
-    assert "n3 is unhealthy and gets its certificates first, before the other members" in plan.notes
-    assert "n3 was stopped: it gets its certificates, but is not started" in plan.notes
+    assert "n3 is unhealthy and gets its certificates first, before the other members" in plan.note_texts
+    assert "n3 was stopped: it gets its certificates, but is not started" in plan.note_texts
     assert not deployment.world.machines["n3"].running
     assert not deployment.rotate()
     deployment.world.start("n3")
@@ -64,8 +63,10 @@ def test_an_unreachable_host_is_left_out(make_deployment: DeploymentFactory) -> 
     plan = deployment.rotate(FORCED)
     assert set(step_hosts(plan)) == {"n1", "n3"}
     assert (plan.left_out, plan.incomplete) == (("n2",), True)
-    # A `Fact` is a note that only confirms what was asked for. The other notes are warnings.
-    assert [note for note in plan.notes if not isinstance(note, Fact)] == ["n2 is left out: no route to host"]
+    # A fact only confirms what was asked for. The other notes are warnings.
+    assert [note for note in plan.notes if note not in plan.notes_of("fact")] == [
+        "n2 is left out: no route to host"
+    ]
 
     # When it is back, the next run updates it.
     deployment.lost.clear()

@@ -73,7 +73,7 @@ def test_a_declined_plan_opens_no_key(sealed: Deployment) -> None:
     with pytest.raises(Declined):
         rotate(sealed.session(), Consent(shown.append, FixedAnswer(answer=False)), FORCED)
     (plan,) = shown
-    assert SEALED_NOTE in plan.notes
+    assert SEALED_NOTE in plan.note_texts
 
     # Only after a yes is the identity missed.
     with pytest.raises(UsageError, match="identity"):
@@ -83,7 +83,7 @@ def test_a_declined_plan_opens_no_key(sealed: Deployment) -> None:
 
 
 def test_a_dry_run_opens_no_key(sealed: Deployment) -> None:
-    assert SEALED_NOTE in sealed.rotate(FORCED, dry_run=True).notes
+    assert SEALED_NOTE in sealed.rotate(FORCED, dry_run=True).note_texts
     assert sealed.replace_ca(dry_run=True)
 
 
@@ -104,7 +104,7 @@ def test_the_sealed_key_signs_a_revocation_list_only_after_confirmation(
     options = RevokeOptions(serial="abc")
 
     plan = revoke(sealed.session(), unattended_consent([], dry_run=True), options)
-    assert plan.notes.count(SEALED_NOTE) == 1
+    assert plan.note_texts.count(SEALED_NOTE) == 1
 
     with pytest.raises(UsageError, match="identity"):
         revoke(sealed.session(), unattended_consent([], confirm="demo", allow="unknown-serial"), options)
@@ -136,4 +136,4 @@ def test_a_key_that_should_be_sealed_is_named_in_every_plan(
     assert [bool(plan) for plan in plans] == [False, False, True, True]  # the first two have no steps
     warning = "the key of ca/0001/ca.crt is stored unencrypted, but the inventory says `pki.ca_key.protect: passphrase`"
     for plan in plans:
-        assert sum(note.startswith(warning) for note in plan.notes) == 1
+        assert sum(note.startswith(warning) for note in plan.note_texts) == 1

@@ -73,5 +73,5 @@ def test_sealed_key_signs_due_leaves_for_rebuilt_hosts(
     # The new name needs new certificates.
     deployment.cluster = parse_inventory(tmp_path, pki=f"{sealing}, names: [db.example.org]")
     task(deployment, tmp_path)
-    assert ENCRYPTED_KEY_NOTE in deployment.shown[0].notes
+    assert ENCRYPTED_KEY_NOTE in deployment.shown[0].note_texts
     deployment.assert_converged()

@@ -102,7 +102,7 @@ def test_destroy_on_blank_hosts_removes_the_clusters_record(spec: ClusterSpec) -
 
     shown.clear()
     assert not run_destroy(blank, unattended_consent(shown))
-    assert "its record is removed from certs/demo" in shown[0].notes[0]
+    assert "its record is removed from certs/demo" in shown[0].note_texts[0]
     assert load_generation(spec).token != before  # a new token marks a new cluster
 
     shown.clear()

@@ -58,7 +58,7 @@ def test_destroy_removes_the_installation_and_keeps_the_data(tmp_path: Path, siz
     desired = desired_cluster(tmp_path, size)
     world = deployed_world(desired)
     destruction = plan_destroy(desired, world)
-    assert "moved aside" in destruction.notes[0]
+    assert "moved aside" in destruction.note_texts[0]
     run(destruction, world)
     assert all(is_uninstalled(machine) for machine in world.machines.values())
     # Each host has moved one folder aside, which holds the key `first`.
@@ -71,7 +71,7 @@ def test_data_is_deleted_only_with_delete_data(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
     destruction = plan_destroy(desired, world, delete_data=True)
-    assert destruction.notes[0] == "data directories are DELETED"
+    assert destruction.note_texts[0] == "data directories are DELETED"
 
     # `losses` are the dangers that the question lists. The deletion is the last, even if a danger is added later.
     shown = _with_dangers(desired.cluster, destruction, delete_data=True)
@@ -98,12 +98,12 @@ def test_the_plan_says_only_once_that_the_cluster_stops(tmp_path):
 
 def test_log_files_are_kept_and_the_plan_says_so(tmp_path: Path) -> None:
     without_log_files = plan_destroy(desired_cluster(tmp_path), deployed_world(desired_cluster(tmp_path)))
-    assert len(without_log_files.notes) == 1  # only the note about the data
+    assert len(without_log_files.note_texts) == 1  # only the note about the data
 
     desired = desired_cluster(tmp_path, settings="log-outputs: /var/log/etcd/etcd.log")
     world = deployed_world(desired)
     destruction = plan_destroy(desired, world)
-    assert destruction.notes[1] == "etcd's log files are kept: /var/log/etcd/etcd.log"
+    assert destruction.note_texts[1] == "etcd's log files are kept: /var/log/etcd/etcd.log"
     run(destruction, world)
     assert all("/var/log/etcd" in machine.paths for machine in world.machines.values())
 
@@ -261,7 +261,7 @@ def test_foreign_files_in_the_data_directory_stay(tmp_path: Path, delete_data: b
     steps = [str(step) for step in destruction.steps if step.host == "n2"]
     assert steps
     assert not any("/var/lib/etcd" in step for step in steps)
-    assert any(note.startswith("n2: /var/lib/etcd is kept") for note in destruction.notes)
+    assert any(note.startswith("n2: /var/lib/etcd is kept") for note in destruction.note_texts)
 
 
 def test_database_without_a_wal_is_moved_aside_only_under_our_unit(tmp_path: Path) -> None:

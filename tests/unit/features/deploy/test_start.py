@@ -97,7 +97,7 @@ def test_start_skips_a_foreign_host_and_is_marked_incomplete(tmp_path: Path) -> 
     )
     assert step_hosts(plan) == ["n1"]
     assert plan.incomplete
-    assert "n3 is not started: etcd 3.5.30 of another installation runs here" in plan.notes
+    assert "n3 is not started: etcd 3.5.30 of another installation runs here" in plan.note_texts
 
 
 def test_a_member_without_its_data_is_not_started(tmp_path: Path) -> None:
@@ -112,14 +112,14 @@ def test_a_member_without_its_data_is_not_started(tmp_path: Path) -> None:
         "n2 is not started: /var/lib/etcd does not exist: a member without its data must be replaced, never started "
         '(docs/troubleshooting.md, "A member lost its data")',
     )
-    assert (plan.notes, plan.left_out) == (notes, ("n2",))
+    assert (plan.note_texts, plan.left_out) == (notes, ("n2",))
     assert plan.incomplete
 
     # A second run has no steps, but says the same.
     run(plan, world)
     again = start_plan(desired, world)
     assert not again
-    assert (again.notes, again.left_out) == (notes, ("n2",))
+    assert (again.note_texts, again.left_out) == (notes, ("n2",))
     assert again.incomplete
     assert not world.machines["n2"].running
     assert world.has_quorum()
@@ -144,7 +144,7 @@ def test_an_unreachable_host_does_not_prevent_a_start(tmp_path: Path) -> None:
         desired.cluster, replace(state, hosts=reachable, unreachable={"n3": "no route to host"})
     )
     assert [step.host for step in plan.steps] == ["n1", "n2"]
-    assert plan.notes == (
+    assert plan.note_texts == (
         "n3 is not started: no route to host; it may or may not be running. "
         "Make the host reachable, then run `start` again",
     )
@@ -160,7 +160,7 @@ def test_a_running_member_whose_data_was_removed_is_named(tmp_path: Path) -> Non
     assert not plan
     assert plan.left_out == ()
     assert not plan.incomplete
-    (note,) = plan.notes
+    (note,) = plan.note_texts
     assert note.startswith(
         "n1 is running, but /var/lib/etcd does not exist: a member without its data must be replaced"
     )
@@ -201,7 +201,9 @@ def test_start_is_incomplete_if_a_running_member_is_unhealthy(tmp_path: Path) ->
     assert not plan
     assert plan.left_out == ()
     assert plan.incomplete
-    assert plan.notes[0].startswith("n3 is running but unhealthy: etcd does not respond (active). See `logs")
+    assert plan.note_texts[0].startswith(
+        "n3 is running but unhealthy: etcd does not respond (active). See `logs"
+    )
 
 
 @pytest.mark.parametrize("wal", [Data.ABSENT, Data.EMPTY, Data.OTHER])
@@ -216,7 +218,7 @@ def test_member_without_its_wal_is_not_started(tmp_path: Path, wal: Data) -> Non
     plan = plan_start(desired.cluster, replace(state, hosts={**state.hosts, "n2": emptied}))
     assert step_hosts(plan) == ["n1", "n3"]
     assert plan.incomplete
-    assert plan.notes[0].startswith("n2 is not started: /wal ")
+    assert plan.note_texts[0].startswith("n2 is not started: /wal ")
 
 
 def test_start_skips_blank_masked_or_unknown_hosts(tmp_path: Path) -> None:
@@ -241,7 +243,7 @@ def test_start_skips_blank_masked_or_unknown_hosts(tmp_path: Path) -> None:
         assert not plan
         assert plan.left_out == ("n2",)
         assert plan.incomplete
-        assert plan.notes[0].startswith(f"n2 is not started: {why}")
+        assert plan.note_texts[0].startswith(f"n2 is not started: {why}")
 
 
 def test_start_is_refused_with_too_few_members_for_a_quorum(tmp_path: Path) -> None:

@@ -28,7 +28,7 @@ def test_stop_and_start_keep_the_data_and_are_idempotent(tmp_path: Path, size: i
     desired = desired_cluster(tmp_path, size)
     world = deployed_world(desired)
     plan = stop_plan(desired, world)
-    assert "every client of demo stops working" in plan.notes[0]
+    assert "every client of demo stops working" in plan.note_texts[0]
     run(plan, world)
     assert not any(machine.running for machine in world.machines.values())
     assert not stop_plan(desired, world)
@@ -128,7 +128,7 @@ def test_an_etcd_set_up_by_hand_is_not_touched(tmp_path: Path) -> None:
     world.stop_all()
     plan = start_plan(desired, world)
     assert step_hosts(plan) == ["n1", "n3"]
-    assert plan.notes == (
+    assert plan.note_texts == (
         "n2 is not started: the host has data, but this cluster's etcd is not installed: "
         "`deploy` installs it, or shows what to do",
     )

@@ -298,7 +298,7 @@ def test_unreachable_new_node_is_reported_as_left_out(tmp_path: Path) -> None:
     addition = with_unreachable(plan(desired, lost, missing_nodes(desired, lost)), desired.cluster, lost)
     assert addition.left_out == ("n5",)
     assert addition.incomplete
-    assert "n5 is left out: n5: no route to host" in addition.notes
+    assert "n5 is left out: n5: no route to host" in addition.note_texts
 
 
 def test_add_is_refused_while_a_member_has_no_valid_peer_url(tmp_path: Path) -> None:

@@ -99,7 +99,7 @@ def test_readdress_is_refused_if_a_host_has_data_of_an_older_cluster(
     )
     assert world.holds() == [["first", "second"]] * 3
     # The plan does not warn that another host has writes that would be lost.
-    assert not any("to keep them" in note for note in deployment.shown[-1].notes)
+    assert not any("to keep them" in note for note in deployment.shown[-1].note_texts)
 
 
 def test_outdated_unit_does_not_make_a_minority_count_as_a_quorum(
@@ -142,7 +142,7 @@ def test_rerun_after_a_kill_at_the_very_end_restarts_no_member(
     readdress(deployment, tmp_path)
     plan = readdress(deployment, tmp_path)
 
-    assert "every member already has the address given in inventory.yaml" in plan.notes
+    assert "every member already has the address given in inventory.yaml" in plan.note_texts
     assert deployment.starts() == starts
 
 

@@ -244,7 +244,7 @@ def test_certificates_name_the_old_address_until_all_is_done(
 
     again = follow_inventory(session, unattended_consent(shown), tmp_path, name="")
     assert not again
-    assert "every member already has the address given in inventory.yaml" in again.notes
+    assert "every member already has the address given in inventory.yaml" in again.note_texts
 
 
 @pytest.mark.slow

@@ -27,7 +27,7 @@ from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.permit import risks
 from etcdctl_remote.plan.quorum_gate import Risk
-from etcdctl_remote.plan.step import Fact, Transient
+from etcdctl_remote.plan.step import Transient
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from tests.simulation.builders import desired_cluster
 from tests.simulation.cluster import Crash, run
@@ -110,8 +110,8 @@ def test_unreachable_member_is_removed_without_touching_its_host(tmp_path: Path)
     lost = replace(state, hosts=hosts, unreachable={"n3": "no route to host"})
     plan = plan_removal(desired, lost, "n3")
     assert plan.hosts == ("n1", "n2")
-    assert any("n3 is unreachable" in note for note in plan.notes)
-    assert not any("n3 is the leader" in note for note in plan.notes)
+    assert any("n3 is unreachable" in note for note in plan.note_texts)
+    assert not any("n3 is the leader" in note for note in plan.note_texts)
     run(plan, world)
     assert len(world.roster) == 2
     assert world.machines["n3"].log == world.acknowledged
@@ -210,8 +210,8 @@ def test_move_leader_transfers_to_the_named_member_or_a_follower(tmp_path: Path)
     # A move to the leader has no steps.
     transfer = move_leader.plan(desired.cluster, world.observe(), world.leader or "")
     assert not transfer
-    assert "is already the leader" in transfer.notes[0]
-    assert isinstance(transfer.notes[0], Fact)
+    assert "is already the leader" in transfer.note_texts[0]
+    assert transfer.notes[0].kind == "fact"
 
     # A stopped member is refused if it is named, and is passed over otherwise.
     world.leader = "n1"
@@ -274,8 +274,8 @@ def test_move_leader_waits_for_a_host_that_just_booted(tmp_path: Path) -> None:
 def test_only_learners_are_promoted(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
-    assert "n2 is already a voter" in promote.plan(desired.cluster, world.observe(), "n2").notes
-    assert "there is no learner" in promote.plan(desired.cluster, world.observe(), ANY_NODE).notes
+    assert "n2 is already a voter" in promote.plan(desired.cluster, world.observe(), "n2").note_texts
+    assert "there is no learner" in promote.plan(desired.cluster, world.observe(), ANY_NODE).note_texts
 
     world.roster[world.member_id_on["n3"]].learner = True
     run(promote.plan(desired.cluster, world.observe(), ANY_NODE), world)
@@ -298,7 +298,7 @@ def test_promote_skips_an_unreachable_host_and_updates_it_later(tmp_path: Path) 
     plan = promote.plan(desired.cluster, away, "n3")
     assert plan.left_out == ("n2",)
     assert plan.incomplete
-    assert "n2 is left out, so its unit keeps the old member list: timed out" in plan.notes
+    assert "n2 is left out, so its unit keeps the old member list: timed out" in plan.note_texts
     run(plan, world)
 
     # n2 is back, and its unit lacks n3.
@@ -352,7 +352,7 @@ def test_plan_notes_that_an_unreachable_leader_cannot_hand_over(tmp_path: Path) 
     lost = replace(state, hosts=hosts, unreachable={leader: "timed out"})
     assert any(
         f"{leader} is the leader and cannot be asked" in note
-        for note in plan_removal(desired, lost, leader).notes
+        for note in plan_removal(desired, lost, leader).note_texts
     )
 
 
@@ -372,7 +372,9 @@ def test_removing_an_unreachable_member_that_may_still_vote_is_a_risk(tmp_path: 
     lost = replace(state, hosts={"n1": hosts["n1"], "n2": state.hosts["n2"]}, unreachable={"n3": "timed out"})
     plan = plan_removal(desired, lost, "n3")
     assert (
-        any("n3 may still be running and voting: n1 reported a link to it" in note for note in plan.notes)
+        any(
+            "n3 may still be running and voting: n1 reported a link to it" in note for note in plan.note_texts
+        )
         == linked
     )
     assert risks(plan) == ((Risk.THIN,) if linked else ())

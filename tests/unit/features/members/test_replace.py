@@ -157,7 +157,7 @@ def test_rerun_keeps_the_new_member_while_the_pending_note_exists(tmp_path: Path
     run(first_plan, world)
     again = plan_replacement(desired, world.observe(), "n2", by="")
     assert not again
-    assert "already added the new member, and it is kept" in " ".join(again.notes)
+    assert "already added the new member, and it is kept" in " ".join(again.note_texts)
     assert plan_replacement(desired, world.observe(), "n3", by="").changes == first_plan.changes, (
         "the note is about n2"
     )

@@ -32,7 +32,9 @@ def test_the_promotion_is_announced_once_before_it_happens(monkeypatch, shows_pl
     monkeypatch.setattr(part, "resume", resume)
     monkeypatch.setattr(part, "with_resume_notes", lambda session, plan: plan.with_notes(["announced"]))
     session = replace(fake_session(), ui=UserInterface(tell=events.append))
-    consent = replace(unattended_consent([], confirm="demo"), show=lambda plan: events.extend(plan.notes))
+    consent = replace(
+        unattended_consent([], confirm="demo"), show=lambda plan: events.extend(plan.note_texts)
+    )
     # Run the fake `start`, and then Patroni's part of the work. `revives` marks a task that brings the cluster back.
     ChangeRun(session, consent, [part.PatroniPart(session, revives=True)]).run_in_order(start)
     assert events == ["announced", "promoted"]

@@ -15,7 +15,7 @@ CHOSEN = backup("chosen", revision=50, hour=2, keys=10)
 
 def notes(*others):
     """Return the notes of a restore from `CHOSEN`, if these other copies exist."""
-    return list(compare_with(CHOSEN, rank([CHOSEN, *others])))
+    return [note.text for note in compare_with(CHOSEN, rank([CHOSEN, *others]))]
 
 
 def test_only_the_best_of_the_newer_copies_is_named():

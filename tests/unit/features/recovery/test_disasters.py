@@ -221,7 +221,7 @@ def follow_advice(disaster, folder, monkeypatch):
         expected = [[*WRITES[:count], *written] for count in range(least, disaster.newest + 1)]
         assert list(dict.fromkeys(served)) in expected  # a key that was applied twice counts once
     # A plan may promise that nothing is lost only if the best copy has every acknowledged write.
-    if LOSSLESS in str([plan.notes for plan in plans.values()]):
+    if LOSSLESS in str([plan.note_texts for plan in plans.values()]):
         assert disaster.newest == disaster.acknowledged
     return plans
 
@@ -265,7 +265,7 @@ def test_a_move_to_new_addresses_gives_up_no_better_copy(fates, refusal, tmp_pat
 
 def test_a_salvage_says_that_nothing_is_lost_if_a_majority_has_whole_logs(tmp_path, monkeypatch):
     plans = follow_advice(Disaster("ours", (STALE, DAMAGED, GONE)), tmp_path, monkeypatch)
-    assert LOSSLESS in str(plans["recover"].notes)
+    assert LOSSLESS in str(plans["recover"].note_texts)
 
 
 @pytest.mark.parametrize(

@@ -60,7 +60,7 @@ def test_a_cluster_with_a_quorum_is_not_salvaged(operator):
 @pytest.mark.parametrize("task", [Operator.restore, lambda operator: operator.recover("n1"), salvage])
 def test_the_lost_undo_is_listed_among_the_losses_before_the_loss_of_data(operator, task):
     """An undo goes back only one run. So a second run warns that no undo reaches the data from before the first."""
-    assert "no undo reaches" not in str(operator.restore("other").notes)
+    assert "no undo reaches" not in str(operator.restore("other").note_texts)
     operator.world.stop("n1")
     *earlier_losses, last_loss = losses(task(operator))
     assert sum("no undo reaches" in loss for loss in earlier_losses) == 1

@@ -143,7 +143,7 @@ def test_a_rerun_keeps_the_writes_to_the_restored_data_however_late_it_comes(ope
 def test_an_undo_of_another_backup_brings_back_the_writes_to_an_unfinished_restore(operator, title):
     operator.kill_before(title, Operator.restore)
     operator.world.write("meanwhile")
-    notes = " ".join(operator.restore("other").notes)
+    notes = " ".join(operator.restore("other").note_texts)
     operator.assert_serves("other")
     # The folder with the data from before the first restore, which alone has `second`.
     (stamp,) = {stamp for (_, stamp), (_, log) in operator.world.kept.items() if "second" in log}
@@ -184,9 +184,10 @@ def test_an_undo_of_a_restore_that_was_still_preparing_does_not_undo_the_one_bef
     operator.assert_serves("first", "since")
     assert not empty_undo.dangers
     assert (
-        "a further `restore --undo` would reach the restore of old, which started 3 d ago" in empty_undo.notes
+        "a further `restore --undo` would reach the restore of old, which started 3 d ago"
+        in empty_undo.note_texts
     )
-    assert "this undoes the restore of old, which started 3 d ago" in operator.undo().notes
+    assert "this undoes the restore of old, which started 3 d ago" in operator.undo().note_texts
     operator.assert_serves("first", "second")
 
 
@@ -251,7 +252,7 @@ def test_a_record_that_was_written_before_any_change_hides_no_earlier_restore(op
         begun = last | {"stamp": "20990101T000000", "ids": [*last["ids"], "abc"]}
         machine.paths[RECORD] = PathState("file", text=json.dumps(begun))
     undone = operator.undo()
-    assert "that run had not changed any data yet" in undone.notes
+    assert "that run had not changed any data yet" in undone.note_texts
     assert not undone.dangers
     operator.undo()
     operator.assert_serves("first", "second")
@@ -264,7 +265,7 @@ def test_start_says_that_the_old_data_serves_if_only_a_minority_was_swapped(oper
     operator.kill(Operator.restore, steps=first_swap + 1)
     for name in ("n2", "n3"):
         operator.world.start(name)
-    assert any(note.startswith("the data is from before") for note in operator.start().notes)
+    assert any(note.startswith("the data is from before") for note in operator.start().note_texts)
     assert operator.note() is None
 
 

@@ -71,9 +71,9 @@ def test_recover_rebuilds_the_cluster_from_one_surviving_member(tmp_path: Path) 
         "Prepare the new data on all hosts, next to the current data",
     ]
     assert any(
-        note.startswith("n1: term 2, entry 9") and note.endswith(", chosen") for note in recovery.notes
+        note.startswith("n1: term 2, entry 9") and note.endswith(", chosen") for note in recovery.note_texts
     )
-    assert "n2: no data (absent)" in recovery.notes
+    assert "n2: no data (absent)" in recovery.note_texts
     run(recovery, world)
     assert world.holds() == [["first"]] * 3  # the keys in each host's data
     assert world.has_quorum()
@@ -260,7 +260,7 @@ def test_plan_warns_to_keep_members_dropped_from_the_inventory_off(tmp_path: Pat
         plan_from_logs(moved, state, logs),
         plan_restore(moved, state, BACKUP),
     ):
-        assert any("n3 (https://10.0.0.3:2380). Keep each one off" in note for note in recovery.notes)
+        assert any("n3 (https://10.0.0.3:2380). Keep each one off" in note for note in recovery.note_texts)
 
 
 def test_running_member_outside_the_inventory_is_refused(

@@ -121,7 +121,7 @@ def test_loss_note_says_which_writes_may_be_lost(tmp_path: Path) -> None:
     recovery = plan_from_logs(fewer, alone, logs)
     assert any(
         "n2 (https://10.0.0.2:2380), n3 (https://10.0.0.3:2380). Keep each one off" in note
-        for note in recovery.notes
+        for note in recovery.note_texts
     )
 
 
@@ -172,7 +172,7 @@ def test_plan_reports_the_loss_for_the_named_node(tmp_path: Path, monkeypatch: p
     recovery = recover.recover(deployment.session(), unattended_consent([], dry_run=True), tmp_path, "n1")
     assert any(
         note.startswith("writes after entry 9 of n1") and "although they are still on n2 (" in note
-        for note in recovery.notes
+        for note in recovery.note_texts
     )
 
 
@@ -256,4 +256,4 @@ def test_unreadable_log_is_refused_unless_a_node_is_named(
         recover.recover(deployment.session(), unattended_consent([], dry_run=True), tmp_path)
     assert "`sudo chown -R --reference=/var/lib/etcd /var/lib/etcd/member`" in caught.value.hint
     recovery = recover.recover(deployment.session(), unattended_consent([], dry_run=True), tmp_path, "n1")
-    assert "n2: its log could not be read" in recovery.notes
+    assert "n2: its log could not be read" in recovery.note_texts

@@ -121,7 +121,7 @@ def test_plan_says_when_the_backup_is_of_another_cluster(tmp_path: Path) -> None
     state = observe_for_restore(desired, world_with_backup(desired))
 
     def notes(source: FetchedBackup) -> str:
-        return "\n".join(plan_restore(desired, state, source).notes)
+        return "\n".join(plan_restore(desired, state, source).note_texts)
 
     lines = notes(replace(BACKUP, manifest=manifest(cluster="other")))
     assert "demo.db is a backup of another cluster, other: demo gets its data" in lines
@@ -160,7 +160,7 @@ def test_plan_warns_when_the_backups_origin_is_not_verified(tmp_path: Path) -> N
     warning = "the origin of demo.db is not verified (it is not signed)"
     for doubt, times in (("it is not signed", 1), ("", 0)):
         source = replace(BACKUP, manifest=manifest(), doubt=doubt)
-        notes = plan_restore(desired, state, source).notes
+        notes = plan_restore(desired, state, source).note_texts
         assert sum(warning in note for note in notes) == times
         assert " ".join(backup_checks.dangers(desired.cluster, source)).count(warning) == times
 
@@ -173,5 +173,5 @@ def test_plan_warns_when_the_backups_origin_is_not_verified(tmp_path: Path) -> N
 def test_plan_warns_of_a_newer_snapshot_without_a_manifest(tmp_path, minors_ahead):
     desired = desired_cluster(tmp_path)
     source = replace(BACKUP, manifest=None, minor=desired.cluster.version.minor + minors_ahead)
-    notes = plan_restore(desired, world_with_backup(desired).observe(), source).notes
+    notes = plan_restore(desired, world_with_backup(desired).observe(), source).note_texts
     assert sum("was written by etcd" in note for note in notes) == minors_ahead

@@ -57,11 +57,11 @@ def test_by_default_only_missing_keys_without_a_lease_are_created():
     assert [step.keys for step in key_plan.steps] == [(KeyValue(b"gone", b"1", modified=0),)]
     assert key_plan.dangers == ()
     assert (
-        key_plan.notes[0]
+        key_plan.note_texts[0]
         == "missing: 1; with another value: 1; unchanged: 1; only in the cluster, and kept: 1"
     )
-    assert key_plan.notes[1].endswith("`--overwrite`: changed")
-    assert key_plan.notes[2].endswith(": had-lease has-lease")  # left out for their leases
+    assert key_plan.note_texts[1].endswith("`--overwrite`: changed")
+    assert key_plan.note_texts[2].endswith(": had-lease has-lease")  # left out for their leases
 
 
 def test_overwriting_needs_the_name_and_compares_the_present_revision():

@@ -44,7 +44,7 @@ def test_an_undo_raises_revisions(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     world = restored_world(desired)
     before = world.raised[world.machines["n1"].token]
-    notes = plan_undo(desired, world, LATER).notes
+    notes = plan_undo(desired, world, LATER).note_texts
     assert any(note.startswith("all data written to demo since the restore that started") for note in notes)
     run_undo(desired, world, LATER)
     assert world.raised[world.machines["n1"].token] >= before + MIN_REVISION_GAP
@@ -59,7 +59,7 @@ def test_undo_warns_watchers_if_the_release_cannot_raise_revisions(tmp_path: Pat
     moved_aside = {name: MovedAside(had_data=True, cluster_id=1) for name in state.hosts}
     # A majority has its old data, so only the release is the reason for an undo by renames.
     assert old_members(state, last_restore, moved_aside)
-    notes = undo_renames.plan(ours(old, restored_world(desired)), state, LATER).notes
+    notes = undo_renames.plan(ours(old, restored_world(desired)), state, LATER).note_texts
     assert any("cannot raise revisions: restart every client that watches keys" in note for note in notes)
 
 
@@ -117,7 +117,8 @@ def test_implausible_revision_reported_by_one_member_is_ignored(tmp_path: Path) 
     )
     plan = plan_restore(desired, claimed, BACKUP)
     assert any(
-        note.startswith("n1 reports revision 9223372036854775800, which is impossibly") for note in plan.notes
+        note.startswith("n1 reports revision 9223372036854775800, which is impossibly")
+        for note in plan.note_texts
     )
 
 
@@ -140,6 +141,6 @@ def test_plan_warns_when_the_release_cannot_raise_revisions(
     assert ("--mark-compacted" in command) == can_raise
     plan = plan_restore(old, world_with_backup(desired).observe(), BACKUP)
     warns = any(
-        "cannot raise revisions: restart every client that watches keys" in note for note in plan.notes
+        "cannot raise revisions: restart every client that watches keys" in note for note in plan.note_texts
     )
     assert warns != can_raise

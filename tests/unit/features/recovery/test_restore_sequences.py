@@ -96,7 +96,7 @@ class Scenario:
             replace(rebuild_job(self.desired, state, BACKUP.path, at), interrupted_run=earlier), BACKUP, None
         )
         before = list(self.world.acknowledged) if state.has_quorum else None
-        resumes = any("was interrupted" in note for note in restore_plan.notes)
+        resumes = any("was interrupted" in note for note in restore_plan.note_texts)
         ended = self.completes(restore_plan, kill_step)
         # A killed restore promises nothing, and one that continues an earlier run keeps the promise as it is.
         if not ended:

@@ -205,7 +205,7 @@ def test_undo_killed_before_the_swap_leaves_the_restored_data_in_place(
     note = read_note(deployment.cluster, observe())
     assert note
     start = with_restore_ended(OurInstallation(session), observe(), Plan("start demo", ()))
-    assert start.notes[0].startswith("the data on n1, n2, n3 is from the restore that started on")
+    assert start.note_texts[0].startswith("the data on n1, n2, n3 is from the restore that started on")
     run(start, world)
     assert read_note(deployment.cluster, observe()) == replace(note, undo_cluster_id=0, serving=True)
 
@@ -236,7 +236,7 @@ def test_undo_falls_back_to_renames_if_the_data_cannot_be_rebuilt(
     )
     assert world.holds() == [["first"]] * 3
     assert world.has_quorum()
-    rebuild_notes, rename_notes = ("\n".join(plan.notes) for plan in shown)
+    rebuild_notes, rename_notes = ("\n".join(plan.note_texts) for plan in shown)
     assert "restart every client that watches keys" not in rebuild_notes
     assert "restart every client that watches keys" in rename_notes
     reason_without_host = problem.message.partition(": ")[2]

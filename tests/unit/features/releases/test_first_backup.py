@@ -59,7 +59,7 @@ def test_a_paused_upgrade_takes_no_second_backup_unless_the_first_is_old(deploy_
     upgrade(deployment, NEW, pause=True)
     plan = upgrade(deployment, NEW, pause=True)
     (name,) = release_world(deployment).backups
-    assert f"the change of version has begun, and {name} is its backup" in plan.notes
+    assert f"the change of version has begun, and {name} is its backup" in plan.note_texts
 
     monkeypatch.setattr(first_backup, "RECENT", timedelta(0))
     upgrade(deployment, NEW)
@@ -87,7 +87,7 @@ def test_the_backup_has_the_certificates_if_the_last_one_has(deploy_release, tmp
 def test_one_location_is_enough(deploy_release):
     deployment = configure_backups(deploy_release("3.5.37"), to=["unmounted/backups", "backups"])
     plan = upgrade(deployment, NEW)
-    assert any("is left out" in note and "unmounted" in note for note in plan.notes)
+    assert any("is left out" in note and "unmounted" in note for note in plan.note_texts)
     assert len(read_listing(default_location(deployment), "demo").manifests) == 1
     assert_runs_release(deployment, NEW)
 

@@ -198,7 +198,7 @@ def test_downgrade_that_restarted_no_member_can_be_cancelled(
     (advice,) = [line for line in look_up_versions(deployment.session()).advice if "in progress" in line]
     assert f"`upgrade --to {target}`" in advice
     plan = reload_inventory(deployment).deploy()
-    assert (bool(plan), plan.notes[-1]) == (False, advice)
+    assert (bool(plan), plan.note_texts[-1]) == (False, advice)
 
     upgrade(deployment, Version.parse(target))
     assert hosts_with_step(deployment, "restart etcd") == []
@@ -235,7 +235,7 @@ def test_deploy_works_during_a_checkpoint_and_reports_the_downgrade(
     release_world(deployment).stop("n2")
     before = deployment.starts()
     plan = reload_inventory(deployment).deploy()
-    assert any("a downgrade to 3.5 is in progress" in note for note in plan.notes)
+    assert any("a downgrade to 3.5 is in progress" in note for note in plan.note_texts)
     assert set(restarts_since(deployment, before).values()) == {1}
     upgrade(deployment)
     assert_runs_release(deployment, NEWEST)

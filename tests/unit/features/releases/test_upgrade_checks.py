@@ -38,7 +38,7 @@ def test_upgrade_to_a_release_to_avoid_is_a_danger(deploy_release: DeploymentFac
             deployment.session(), unattended_consent(deployment.shown, confirm="demo"), request
         )
     assert deployment.world.done == []  # no step has run
-    (note,) = [line for line in deployment.shown[0].notes if "should be avoided" in line]
+    (note,) = [line for line in deployment.shown[0].note_texts if "should be avoided" in line]
     assert "a snapshot applied during a defragmentation corrupts data (#20650)" in note
     assert upgrade_module.upgrade(deployment.session(), unattended_consent([], dry_run=True), request)
     upgrade_module.upgrade(
@@ -48,10 +48,12 @@ def test_upgrade_to_a_release_to_avoid_is_a_danger(deploy_release: DeploymentFac
 
 
 def test_plan_lists_known_issues_of_the_target_release(deploy_release: DeploymentFactory) -> None:
-    notes = upgrade(deploy_release("3.5.37"), Version(3, 6, 13), dry_run=True).notes
+    notes = upgrade(deploy_release("3.5.37"), Version(3, 6, 13), dry_run=True).note_texts
     assert any("known issue in etcd 3.6.13: " in note and "CVE-2026-73500" in note for note in notes)
     assert any("(#18667, fixed in 3.7.0)" in note for note in notes)
-    assert any("(#18667, fixed in 3.7.0)" in note for note in downgrade(deploy_release("3.7.5"), "3.6").notes)
+    assert any(
+        "(#18667, fixed in 3.7.0)" in note for note in downgrade(deploy_release("3.7.5"), "3.6").note_texts
+    )
 
 
 @pytest.mark.parametrize("task", ["upgrade", "downgrade"])
@@ -117,10 +119,10 @@ def with_endpoint_fields(host: HostState, **fields: Any) -> HostState:
 def test_plan_mentions_undeployed_inventory_changes(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.6.18")
     expected = "also apply the inventory changes made since the last `deploy` (n1, n2, n3)"
-    assert not [note for note in upgrade(deployment, dry_run=True).notes if expected in note]
+    assert not [note for note in upgrade(deployment, dry_run=True).note_texts if expected in note]
     source = deployment.cluster.source
     source.write_text(source.read_text() + "service: {Nice: -5}\n")
-    assert [note for note in upgrade(deployment, dry_run=True).notes if expected in note]
+    assert [note for note in upgrade(deployment, dry_run=True).note_texts if expected in note]
 
 
 def change_observations(deployment: Deployment, change: Callable[[HostState], HostState]) -> None:

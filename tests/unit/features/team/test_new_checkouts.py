@@ -51,7 +51,7 @@ def warnings(job, commit, policy=DEPLOY):
     """Return each key that the plan warns of, with the code of its danger or else `note`."""
     session = check_out(job, commit).session()
     plan = warn_or_refuse(session, policy, reverted_by_task(policy, unseen_changes(session)))
-    return {note.split("`")[1]: getattr(note, "code", "note") for note in plan.notes if "`" in note}
+    return {note.split("`")[1]: getattr(note, "code", "note") for note in plan.note_texts if "`" in note}
 
 
 @pytest.mark.slow

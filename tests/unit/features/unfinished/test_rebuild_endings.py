@@ -185,7 +185,7 @@ def test_start_says_that_it_may_skip_its_steps_for_auth_only_while_it_cannot_rea
         plan = terminal.must("start -n -o json").json()
         # `GRANT` gives the clients access. `UNREAD_USERS` says that such steps may turn out to be done already.
         assert GRANT in [stage["title"] for stage in plan["stages"]]
-        assert (UNREAD_USERS in plan["notes"]) == is_down
+        assert (UNREAD_USERS.text in plan["notes"]) == is_down
 
 
 def boot(terminal):

@@ -53,7 +53,7 @@ def test_compact_to_a_revision_drops_history_on_every_member(make_deployment: De
     assert [step.host for step in plan.steps] == ["n1", "n2", "n3"]
     assert world.compacted == 900
     assert [(each.file, each.keys, each.history) for each in world.databases.values()] == [(50, 10, 0)] * 3
-    assert run_compact(deployment, CompactRequest(revision=900)).notes == (
+    assert run_compact(deployment, CompactRequest(revision=900)).note_texts == (
         "the history before revision 900 is already compacted",
     )
     assert not run_compact(deployment, CompactRequest(revision=1))
@@ -77,7 +77,7 @@ def test_cluster_compacted_by_kube_apiserver_is_a_danger(
     assert world.compacted == 0
     notes = run_compact(
         deployment, CompactRequest(revision=900), owner="850", confirm="demo", allow="apiserver"
-    ).notes
+    ).note_texts
     assert "a kube-apiserver uses this cluster (compact_rev_key exists)" in notes[0]
     assert world.compacted == 900
 
@@ -93,7 +93,7 @@ def test_kube_apiserver_is_detected_by_its_registry_keys(make_deployment: Deploy
         session,
         unattended_consent(deployment.shown, confirm="demo", allow="apiserver"),
         CompactRequest(revision=900),
-    ).notes
+    ).note_texts
     assert "a kube-apiserver uses this cluster (/registry/ exists)" in notes[0]
 
 

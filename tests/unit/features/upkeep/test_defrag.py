@@ -89,7 +89,7 @@ def test_only_members_with_enough_free_pages_are_defragmented(make_deployment: D
     assert defrag_order(plan) == ["n3", "n4"]
     assert (
         "n1: 90 MiB, 88 % of it free: not worth defragmenting (needs at least 100 MiB and 45 % free)"
-        in plan.notes
+        in plan.note_texts
     )
     assert file_sizes(world) == {"n1": 90, "n2": 1000, "n3": 100, "n4": 1500, "n5": 2000}
 
@@ -242,4 +242,4 @@ def test_unhealthy_member_is_skipped_and_reported(make_deployment: DeploymentFac
     plan = run_defrag(deployment, confirm="demo")
     assert (defrag_order(plan), plan.left_out) == (["n2"], ("n4",))
     assert plan.incomplete
-    assert "n4 is skipped: etcd is inactive (dead, success)" in plan.notes
+    assert "n4 is skipped: etcd is inactive (dead, success)" in plan.note_texts

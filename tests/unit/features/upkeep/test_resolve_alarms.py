@@ -66,10 +66,10 @@ def test_a_full_database_takes_writes_again(make_deployment: DeploymentFactory, 
     world = fill_databases(deployment)
     resolution = run_resolve(deployment, confirm="demo")
     assert step_kinds(resolution) == [kind for kind in STEP_ORDER if size > 1 or kind != "MoveLeader"]
-    assert any("must list their keys again" in note for note in resolution.notes)
+    assert any("must list their keys again" in note for note in resolution.note_texts)
     assert_space_freed(world)
     assert world.fewest_serving == size - 1  # the fewest members that served at any time
-    assert run_resolve(deployment).notes == (
+    assert run_resolve(deployment).note_texts == (
         "no alarm is active; to check that the members hold the same data, run `compare`",
     )
 
@@ -101,7 +101,7 @@ def test_cluster_used_by_kube_apiserver_is_a_danger(make_deployment: DeploymentF
     assert world.alarms
     assert any(
         "a kube-apiserver uses this cluster" in note
-        for note in run_resolve(deployment, confirm="demo", allow="apiserver", owner="850").notes
+        for note in run_resolve(deployment, confirm="demo", allow="apiserver", owner="850").note_texts
     )
     assert world.alarms == []
 
@@ -221,11 +221,13 @@ def test_disarming_with_a_silent_member_is_a_danger(make_deployment: DeploymentF
     world.stop("n3")
     with pytest.raises(Refused, match="--allow not-compared"):
         run_resolve(deployment, confirm="demo")
-    assert any("n3 did not respond and could not be compared" in note for note in deployment.shown[-1].notes)
+    assert any(
+        "n3 did not respond and could not be compared" in note for note in deployment.shown[-1].note_texts
+    )
     assert world.alarms
     assert any(
         "`replace-node --name n3`" in note
-        for note in run_resolve(deployment, confirm="demo", allow="not-compared").notes
+        for note in run_resolve(deployment, confirm="demo", allow="not-compared").note_texts
     )
     assert world.alarms == []
 

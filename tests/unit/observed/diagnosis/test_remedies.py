@@ -177,7 +177,7 @@ def test_the_notes_and_refusals_of_start(healthy):
     cluster, state = healthy
     for faults in product(("none", "emptied"), FAULTS, FAULTS):
         try:
-            lines = plan_start(cluster, with_faults(state, "unit", *faults)).notes
+            lines = plan_start(cluster, with_faults(state, "unit", *faults)).note_texts
         except Refused as refusal:
             lines = (refusal.hint, *refusal.hosts.values())
         assert_allowed("unit", lines)

@@ -12,7 +12,7 @@ import pytest
 from invoke.exceptions import Exit
 
 from etcdctl_remote.console.terminal.output import Output
-from etcdctl_remote.plan.step import Fact, Plan
+from etcdctl_remote.plan.step import Note, Plan
 from etcdctl_remote.tasks.runner.running import finish, show_plan
 from tests import exit_codes
 
@@ -63,7 +63,7 @@ def test_an_unreachable_host_is_a_warning(capsys: pytest.CaptureFixture[str]) ->
 
 
 def test_informational_note_is_not_shown_as_a_warning(capsys: pytest.CaptureFixture[str]) -> None:
-    plan = Plan("move the leader of demo", notes=(Fact("n4 leads already"), NOTE))
+    plan = Plan("move the leader of demo", notes=(Note.fact("n4 leads already"), NOTE))
     finish(Output("text"), plan, "it leads")
     printed = capsys.readouterr()
     assert printed.err == f"n4 leads already\nwarning: {NOTE}\n"

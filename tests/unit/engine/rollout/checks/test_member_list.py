@@ -150,7 +150,7 @@ def test_member_with_a_copy_of_another_members_data_is_not_started(
 
     start_plan = plan_start(desired.cluster, state, desired.generation)
     assert start_plan.hosts == down[:-1]  # all but n3
-    assert "n3 is not started: has the data of n2, so" in start_plan.notes[0]
+    assert "n3 is not started: has the data of n2, so" in start_plan.note_texts[0]
     with pytest.raises(Refused) as caught:
         plan(desired, state)
     assert "`replace-node --name n3`" in caught.value.hosts["n3"]

@@ -86,7 +86,7 @@ def test_the_plan_counts_by_kind_and_warns_of_role_bindings_and_unfinished_jobs(
     plan = kube.restore(backup, dry_run=True)
     # The nine are `BASE` and six of the above. The owned Pod, the Lease and the object in deletion are left out.
     assert plan.title == f"restore 9 objects of shop from {backup.name}"
-    assert plan.notes[:2] == (
+    assert plan.note_texts[:2] == (
         f"shop in {backup.name}: 1 ConfigMap, 1 Deployment, 2 Jobs, 1 Namespace, 1 Pod, 1 ReplicaSet, 1 RoleBinding, "
         "1 ServiceAccount",
         "left to the controllers: 1 ConfigMap, 1 Lease, 1 Pod",
@@ -104,7 +104,7 @@ def test_a_second_run_says_that_it_counts_only_a_part(kube):
     backup = back_up_and_delete(kube, WEB)
     assert last_line(kube.restore(backup)).startswith("they are back, and were still there 30 s later")
     kube.etcd.delete(WEB)
-    assert kube.restore(backup).notes[0] == f"1 of the 4 objects of shop in {backup.name}: 1 Deployment"
+    assert kube.restore(backup).note_texts[0] == f"1 of the 4 objects of shop in {backup.name}: 1 Deployment"
 
 
 def test_another_programs_key_is_left_out_and_named(kube):
@@ -112,7 +112,7 @@ def test_another_programs_key_is_left_out_and_named(kube):
     kube.etcd.commit({key: b"1"})
     backup = back_up_and_delete(kube)
     kube.etcd.commit({key: None})  # deletes it
-    assert kube.restore(backup).notes[-1].endswith(f"are left out: {key.decode()}")
+    assert kube.restore(backup).note_texts[-1].endswith(f"are left out: {key.decode()}")
     assert set(written_keys(kube)) == {each.key for each in BASE}
 
 

@@ -21,7 +21,6 @@ import pytest
 
 from etcdctl_remote.console.run.plans import PlanView, losses
 from etcdctl_remote.errors import NoTerminal, Refused
-from etcdctl_remote.plan.step import Fact
 from tests.simulation.kube_values import Stored, claim_and_volume, definition, service
 from tests.unit.features.recovery.kubernetes.namespaces import BASE, KUBE_SYSTEM, OUTSIDE, ROOT_CA, SHOP
 from tests.unit.features.recovery.kubernetes.shop import (
@@ -192,7 +191,7 @@ def test_one_pod_that_loses_its_owner_stays_and_the_danger_names_the_safe_altern
 def test_the_plan_says_which_checks_the_encryption_prevents(kube):
     job = Stored("Job", "migrate", encrypted="key1")
     plan = kube.restore(back_up_and_delete(kube, job, job.but(namespace="bank")))
-    assert plan.notes[-1].endswith("warn of them: 1 jobs")
+    assert plan.note_texts[-1].endswith("warn of them: 1 jobs")
 
 
 @pytest.mark.parametrize(
@@ -239,7 +238,7 @@ def test_a_custom_resource_and_its_dependents_wait_for_their_definition(kube, li
     assert plan.incomplete
     assert plan.left_out == ("Widget/w",)
     assert "widgets.example.com" in losses(plan)[0]
-    assert plan.notes[-1].endswith("their owners do not come back: ConfigMap/part")
+    assert plan.note_texts[-1].endswith("their owners do not come back: ConfigMap/part")
     assert set(written_keys(kube)) == {each.key for each in BASE}
 
     kube.etcd.put(definition())
@@ -254,8 +253,10 @@ def test_a_namespace_that_was_created_again_keeps_what_it_has(kube):
     by_hand = kube.contents()
     plan = kube.restore(backup)
     assert kube.contents() == by_hand | {each.key: each for each in (ROOT_CA, WIDGET, PART)}
-    assert plan.notes[-2].endswith("`--overwrite`: Deployment/web, Namespace/shop, ServiceAccount/default")
-    assert plan.notes[-1].endswith("do not come back: ReplicaSet/web-1")
+    assert plan.note_texts[-2].endswith(
+        "`--overwrite`: Deployment/web, Namespace/shop, ServiceAccount/default"
+    )
+    assert plan.note_texts[-1].endswith("do not come back: ReplicaSet/web-1")
 
     with pytest.raises(NoTerminal):
         kube.restore(backup, overwrite=True)
@@ -314,10 +315,10 @@ def test_kept_objects_are_only_counted_if_they_have_the_same_uid(kube):
     backup = kube.start(*OUTSIDE, *BASE, WEB, WIDGET, SECRET)
     kube.etcd.put(WEB.but(finalizers=("a",)))
     (note,) = kube.restore(backup).notes
-    assert isinstance(note, Fact)
-    assert note == "changed since, but with the same UID, and kept without `--overwrite`: 1 object"
+    assert note.kind == "fact"
+    assert note.text == "changed since, but with the same UID, and kept without `--overwrite`: 1 object"
     kube.etcd.put(WIDGET.but(life="new"), SECRET.but(finalizers=("a",)))
-    assert kube.restore(backup).notes[-1].endswith("unless you add `--overwrite`: Secret/db, Widget/w")
+    assert kube.restore(backup).note_texts[-1].endswith("unless you add `--overwrite`: Secret/db, Widget/w")
 
 
 def test_names_from_a_backup_are_escaped(kube):
@@ -325,6 +326,6 @@ def test_names_from_a_backup_are_escaped(kube):
     plan = kube.restore(
         back_up_and_delete(kube, Stored("RoleBinding", odd), Stored(odd, "b"), Stored("Job", odd))
     )
-    assert all(note.isprintable() and "`stop`" not in note for note in plan.notes)
+    assert all(note.isprintable() and "`stop`" not in note for note in plan.note_texts)
     # The name appears five times in the plan, always escaped.
     assert PlanView(plan).text().count(r"a\x1b[2J\x0a\x60stop\x60\xe2\x80\xae") == 5

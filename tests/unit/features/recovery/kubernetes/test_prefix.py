@@ -191,7 +191,7 @@ def test_other_keys_need_no_wait(kube):
     plan = kube.restore(backup, b"/")
     assert kube.etcd.transactions == [[b"/registry/other-program/a/b"]]
     assert kube.waits == []
-    assert len(plan.notes) == 1
+    assert len(plan.note_texts) == 1
 
 
 def test_many_warnings_of_one_kind_are_counted_but_every_binding_is_named(kube):

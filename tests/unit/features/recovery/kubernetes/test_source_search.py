@@ -59,7 +59,7 @@ def test_the_history_has_the_last_values_and_an_earlier_deletion_stays(kube):
     write_elsewhere(kube, 3)
     plan = restore(kube)
     assert app(kube) == {"a": b"2", "b": b"1", "c": b"1", "d": b"2"}
-    assert plan.notes[:2] == (
+    assert plan.note_texts[:2] == (
         "revision 4 is the cluster's history just before the last deletion: 4 keys in revision 5",
         "earlier deletions are not undone (1 key). For the largest, 1 key in revision 3, run "
         "`restore --revision 2 --prefix /app/`",
@@ -96,7 +96,9 @@ def test_the_plan_says_where_a_compacted_history_begins(kube):
     kube.etcd.compact()
     delete(kube, "b")
     delete(kube, "c")
-    assert "the history begins at revision 3. For keys that were deleted earlier" in restore(kube).notes[1]
+    assert (
+        "the history begins at revision 3. For keys that were deleted earlier" in restore(kube).note_texts[1]
+    )
 
 
 @pytest.mark.parametrize("later", ["d", "def", "defg"])
@@ -156,7 +158,7 @@ def test_after_a_compaction_the_newest_backup_from_before_the_deletion_is_taken(
     plan = restore(kube)
     assert sorted(app(kube)) == list("abn")
     assert plan.title == f"restore keys from {wanted.name}"
-    assert re.search(f"begins at revision 7.*{wanted.name}.*newest backup from before", plan.notes[0])
+    assert re.search(f"begins at revision 7.*{wanted.name}.*newest backup from before", plan.note_texts[0])
     assert "cannot be read" in kube.warnings[0]
     kube.backup()
     assert not restore(kube), "a second run does not go on to the older backup"
@@ -207,10 +209,11 @@ def test_a_key_that_the_backup_lacks_beside_one_that_it_has_gets_its_own_advice(
     put(kube, ["b c"])
     delete(kube, ["a", "b c"])
     plan = kube.restore(backup, Selection(keys=(b"/app/a", b"/app/b c")))
-    assert plan.notes[-1].endswith(r"run `restore --revision 3 --key '/app/b\x20c'`")
+    assert plan.note_texts[-1].endswith(r"run `restore --revision 3 --key '/app/b\x20c'`")
     plan = kube.restore(backup, Selection(keys=(b"/app/a", b"typo")))
     assert (
-        f"{backup.name} has nothing for typo; there is no backup to search; check the spelling" in plan.notes
+        f"{backup.name} has nothing for typo; there is no backup to search; check the spelling"
+        in plan.note_texts
     )
 
 
@@ -241,7 +244,7 @@ def test_a_namespace_comes_back_as_it_was_before_it_began_to_terminate(kube):
     routine = [Stored("Event", "e"), Stored("Pod", "p", owners=(WEB_1,))]
     kube.etcd.put(*routine)
     kube.etcd.delete(*routine)
-    assert "5 keys in revisions" in kube.restore(CHOOSE).notes[0]
+    assert "5 keys in revisions" in kube.restore(CHOOSE).note_texts[0]
 
 
 def test_a_namespace_whose_deletion_is_partly_compacted_comes_from_a_backup(kube):
@@ -275,7 +278,7 @@ def test_an_object_that_has_long_been_terminating_does_not_hide_newer_backups(ku
 def test_a_backup_that_has_only_the_remaining_keys_leads_to_the_search(kube):
     put(kube, "ab")
     delete(kube, "a")
-    assert "without `--from` and `--revision`" in restore(kube, kube.backup()).notes[-1]
+    assert "without `--from` and `--revision`" in restore(kube, kube.backup()).note_texts[-1]
 
 
 def test_a_misspelled_namespace_gets_similar_names(kube):
@@ -313,6 +316,6 @@ def test_a_series_whose_start_is_compacted_names_the_backup_with_the_first_keys(
     kube.etcd.compact()
     for name in "bcd":
         delete(kube, name)
-    notes = "\n".join(restore(kube).notes)
+    notes = "\n".join(restore(kube).note_texts)
     assert sorted(app(kube)) == list("bcd")
     assert f"are not undone (1 key). For them, run `restore --from {full.name} --prefix /app/`" in notes
