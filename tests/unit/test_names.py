@@ -22,6 +22,14 @@ def test_no_two_public_classes_have_the_same_name():
     assert [name for name, count in names.items() if count > 1] == []
 
 
+def test_no_string_hides_a_meaning_in_its_class():
+    """Any f-string or `join` loses that meaning. What code decides by belongs in a field."""
+    nodes = (node for path in MODULES for node in ast.walk(tree_of(path.read_text("utf-8"))))
+    classes = (node for node in nodes if isinstance(node, ast.ClassDef))
+    strings = {node.name for node in classes if "str" in map(ast.unparse, node.bases)}
+    assert strings - {"NoneToStart"} == {"Coded"}
+
+
 def test_every_folder_of_the_package_says_what_it_is_for():
     inits = sorted({path.with_name("__init__.py") for path in MODULES})
     assert [path for path in inits if not ast.get_docstring(tree_of(path.read_text("utf-8")))] == []
