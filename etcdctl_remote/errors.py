@@ -12,9 +12,13 @@ import re
 import zlib
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import TypeVar
+from typing import TYPE_CHECKING, Self, TypeVar
 
 from .values.codes import Coded, code_of
+
+if TYPE_CHECKING:
+    from .values.finding import Finding
+    from .values.fix import Fix
 
 _P = TypeVar("_P", bound="Problem")
 _T = TypeVar("_T")
@@ -28,18 +32,30 @@ class Problem(Exception):
     """For JSON and the journal; a `Coded` message gives a more exact one. Our code tells errors apart by their class."""
 
     def __init__(
-        self, message: str, hint: str = "", hosts: Mapping[str, str] | None = None, *, rerun: bool = False
+        self,
+        message: str,
+        hint: str | Fix = "",
+        hosts: Mapping[str, str | Finding] | None = None,
+        *,
+        rerun: bool = False,
     ) -> None:
         super().__init__(message)
         self.code = code_of(message) or self.code
         self.message = message
         self.what = message
         """The message as it was given. `mark_unchanged` adds "nothing was changed" to `message`, but never to this."""
-        self.hint = hint
-        self.hosts: dict[str, str] = dict(hosts or {})
+        self.hint = str(hint)
+        self.hosts: dict[str, str] = {
+            host: text if isinstance(text, str) else text.sentence for host, text in (hosts or {}).items()
+        }
         self.host = ""
         self.rerun = rerun
         """Whether the hint already says to run the task again."""
+
+    @classmethod
+    def of(cls, finding: Finding) -> Self:
+        """Make the problem of a finding the message, and its fix the hint."""
+        return cls(finding.description, finding.fix)
 
     @property
     def by_host(self) -> dict[str, str]:
@@ -173,7 +189,7 @@ class CommandFailed(Failed):
 
     code = "command-failed"
 
-    def __init__(self, host: str, about: str, exit_status: int, stderr: str, hint: str = "") -> None:
+    def __init__(self, host: str, about: str, exit_status: int, stderr: str, hint: str | Fix = "") -> None:
         reason = stderr.strip() or "no message"
         super().__init__(f"{host}: {about}: exit {exit_status}: {reason}", hint)
         self.host = host

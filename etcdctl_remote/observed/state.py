@@ -15,8 +15,10 @@ from functools import cached_property
 
 from ..etcd.api.responses import DENIAL
 from ..values.codes import code_of
+from ..values.finding import Finding
+from ..values.fix import NO_FIX, Fix
 from .diagnosis.log_reader import Failure
-from .diagnosis.next_start import NextStart, Obstacle
+from .diagnosis.next_start import NextStart
 from .health import Health
 from .host.file_state import Disk, Marker, Mount, PathState
 from .host.foreign import Foreign
@@ -117,7 +119,7 @@ class HostState:
     inodes: Disk | None = None
     """None: unknown, or the file system has no fixed number."""
     next_start: NextStart = field(default_factory=NextStart)
-    overrides: tuple[Obstacle, ...] = ()
+    overrides: tuple[Finding, ...] = ()
     """Settings with which its next start would change the member's identity, membership or data."""
     failure: Failure | None = None
     """What the journal says about an unhealthy etcd. Only `examine` reads it."""
@@ -224,13 +226,13 @@ class ClusterState:
     """Why a host gave no observation, by node."""
     taken_at: float = 0.0
     """When we *began* to ask the members, by `clock`."""
-    hints: Mapping[str, str] = field(default_factory=dict)
-    """Advice for unreachable hosts, where there is any."""
+    hints: Mapping[str, Finding] = field(default_factory=dict)
+    """For the unreachable hosts that have refused us or are not ours: why, and what helps."""
     foreign_hosts: frozenset[str] = frozenset()
     """The unreachable hosts that belong to another cluster or installation. No task observes them."""
     inventory_cluster_id: int | None = None
     """Which of several clusters that answer is the inventory's; None if that cannot be told, or one answers."""
-    rebuild_advice: str = ""
+    rebuild_advice: Fix = NO_FIX
     """How the best copy of the data comes back, if all copies were ranked and a start of the members is not enough."""
     may_have_zombies: bool = False
     """Whether a member without a node is listed, and the leader could not be asked whether raft knows it."""

@@ -14,6 +14,8 @@ from typing import Literal
 
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Refused, UsageError
+from ..values.finding import Finding
+from ..values.fix import run
 from . import shared_secrets
 from .authority import Authority
 from .generation import Authorities, Generation, Rotation, State
@@ -34,12 +36,13 @@ def title(state: State) -> str:
     return f"state {list(TITLES).index(state) + 1} of {len(TITLES)}, {TITLES[state]}"
 
 
-def unfinished_ca_notes(generation: Generation | None) -> tuple[str, ...]:
-    """Return a note about an unfinished replacement, if there is one."""
+def unfinished_ca_notes(generation: Generation | None) -> tuple[Finding, ...]:
+    """Report an unfinished replacement, if there is one."""
     if generation is None or generation.rotation is None:
         return ()
+    problem = f"a CA is being replaced ({title(generation.rotation.state)})"
     return (
-        f"a CA is being replaced ({title(generation.rotation.state)}): run `rotate-certs --ca` to continue",
+        Finding("ca-replacement-unfinished", problem, run("rotate-certs", ca=True).remark("to continue")),
     )
 
 

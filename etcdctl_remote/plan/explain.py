@@ -25,17 +25,18 @@ def explain(cluster: ClusterSpec, state: ClusterState, reason: str) -> Problem:
         if host.health.serves_reads:
             continue
         if cause := find_cause(cluster, state, name):
-            reasons[name] = cause.symptom
+            reasons[name] = cause.description
             fixes.append(cause.fix)
         elif host.failure:  # an error in etcd's log
-            reasons[name] = host.failure.symptom
-            if host.failure.fix:
-                fixes_from_logs.append(host.failure.fix)
+            reasons[name] = host.failure.finding.description
+            fixes_from_logs.append(host.failure.fix)
         else:
             reasons[name] = why_unhealthy(state, name) or "it is healthy"
     failed = any(host.unit.active == "failed" for host in state.hosts.values())
-    hint = "; ".join(dict.fromkeys(fixes or fixes_from_logs)) or FIX
+    hint = (
+        "; ".join(str(fix) for fix in dict.fromkeys(fixes if any(fixes) else fixes_from_logs) if fix) or FIX
+    )
     if is_managed(cluster):
-        hint = with_edit_as_suspect(hint)
+        hint = str(with_edit_as_suspect(hint))
     error_class = Failed if failed else TimedOut
     return error_class(reason, hint, dict(sorted(reasons.items())))

@@ -164,7 +164,7 @@ def _judge_without_quorum(act: Act, view: QuorumView) -> Verdict:
     """Without a quorum, a stop or restart interrupts no client. All other acts are impossible."""
     if act not in (Act.RESTART, Act.STOP):
         reason = "the cluster has no quorum (no member answers a linearizable read)"
-        return Verdict((Coded("no-quorum", f"{reason}: {view.wording.say(Remedy.START)}, or see `status`"),))
+        return Verdict((Coded("no-quorum", f"{reason}: {view.wording.start()}, or see `status`"),))
     if not view.uncertain:
         return Verdict()
     reason = f"etcd is running on {', '.join(view.uncertain)} but does not report whether it has a quorum"
@@ -182,8 +182,8 @@ def _refusals(act: Act, name: str, view: QuorumView) -> Iterator[Coded]:
     if corrupt := [member.name for member in others if member.corrupt]:
         yield Coded("corrupt", f"{', '.join(corrupt)} raised the alarm {CORRUPT}: see `status` first")
     if target.corrupt and act not in (Act.REMOVE, Act.MOVE_LEADER):
-        repair = view.wording.say(Remedy.REPLACE, name) if others else RESTORE
-        advice = f"run {repair}, and do nothing else to it"
+        repair = view.wording.replace(name) if others else RESTORE
+        advice = f"{repair}, and do nothing else to it"
         yield Coded("corrupt", f"{name} raised the alarm {CORRUPT}: {advice}")
     if act is Act.REMOVE and target.voter and len(view.voters) == 1:
         advice = view.wording.say(Remedy.DESTROY)

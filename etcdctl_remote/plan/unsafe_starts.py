@@ -11,11 +11,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 
 from ..errors import Failed, Refused
-from ..observed.basis import Basis
-from ..observed.diagnosis.next_start import Obstacle
 from ..observed.diagnosis.remedies import ERASES
+from ..observed.diagnosis.start_obstacles import needs_repair
 from ..observed.state import ClusterState, HostState
 from ..values.codes import Coded
+from ..values.finding import Trait
+from ..values.fix import run
 from .step import Step
 from .steps.node import RestartByRunner, RestartEtcd, StartEtcd
 from .steps.start_copy import StartCopy, copy_for
@@ -44,12 +45,12 @@ def unsafe_start(steps: Sequence[Step], state: ClusterState) -> Refused | None:
     for name in sorted(hosts_to_start(steps) & state.hosts.keys()):
         overrides = state.hosts[name].overrides
         remaining = [
-            override for override in overrides if not (override.fixed_by_deploy and name in gets_our_unit)
+            override
+            for override in overrides
+            if not (override.has(Trait.MENDED_BY_DEPLOY) and name in gets_our_unit)
         ]
         if copy_for(state.hosts[name]) and name not in planned_copies(steps):
-            remaining.append(
-                Obstacle(f"{ERASES}, and this plan makes no copy of it", "run `start`", Basis.CERTAIN)
-            )
+            remaining.append(needs_repair(f"{ERASES}, and this plan makes no copy of it", run("start")))
         if remaining:
             reasons[name] = "; ".join(map(str, remaining))
     message = Coded("needs-repair", f"{', '.join(reasons)} must not be started")

@@ -13,6 +13,7 @@ from datetime import datetime
 
 from .. import scripts
 from ..desired.layout import Layout
+from ..values.fix import Fix, by_hand, on_host, steps, when
 from . import units
 from .host import Command, Host
 
@@ -50,7 +51,7 @@ class Runner(ABC):
         """Read the end of the member's log, as journald's JSON entries. `since` is in seconds before now."""
 
     @abstractmethod
-    def advise_start(self, node: str) -> str:
+    def advise_start(self, node: str) -> Fix:
         """Say how the member is started by hand."""
 
 
@@ -58,7 +59,7 @@ class Stoppable(Runner):
     """A runner whose member can be stopped and started again, with its settings as they were."""
 
     @abstractmethod
-    def advise_stop(self, node: str) -> str:
+    def advise_stop(self, node: str) -> Fix:
         """Say how the member is stopped by hand."""
 
     @abstractmethod
@@ -95,11 +96,11 @@ class Unit(Stoppable):
         entries = host.lines(units.journal(lines, self.name, follow=follow, since=since))
         return reversed(list(entries)) if since and not follow else entries
 
-    def advise_start(self, node: str) -> str:
-        return f"run `sudo systemctl start --no-block {self.name}` on {node}"
+    def advise_start(self, node: str) -> Fix:
+        return on_host(node, f"sudo systemctl start --no-block {self.name}")
 
-    def advise_stop(self, node: str) -> str:
-        return f"run `sudo systemctl stop {self.name.removesuffix('.service')}` on {node}"
+    def advise_stop(self, node: str) -> Fix:
+        return on_host(node, f"sudo systemctl stop {self.name.removesuffix('.service')}")
 
     def stop_command(self, *, kill: bool = False) -> Command:
         return units.stop_or_kill(self.name) if kill else units.stop(self.name)
@@ -146,8 +147,8 @@ class StaticPod(Stoppable):
         folder, name = posixpath.split(self.manifest)
         return f"{posixpath.dirname(folder)}/{name}.stopped"
 
-    def advise_stop(self, node: str) -> str:
-        return f"run `sudo mv {self.manifest} {self.stopped_manifest}` on {node}"
+    def advise_stop(self, node: str) -> Fix:
+        return on_host(node, f"sudo mv {self.manifest} {self.stopped_manifest}")
 
     def stop_command(self, *, kill: bool = False) -> Command:
         values = (self.manifest, self.stopped_manifest, Layout.POD_LOGS)
@@ -173,14 +174,14 @@ class StaticPod(Stoppable):
         )
         return _journal_entries(_whole_lines(host.lines(command)), since)
 
-    def advise_start(self, node: str) -> str:
+    def advise_start(self, node: str) -> Fix:
         if self.stopped:
-            return f"run `sudo mv {self.stopped_manifest} {self.manifest}` on {node}"
+            return on_host(node, f"sudo mv {self.stopped_manifest} {self.manifest}")
         if not self.by_kubeadm:  # a manifest at another path is assumed to be RKE2's, whose service starts it
             return Unit("rke2-server.service").advise_start(node)
-        return (
-            "kubelet starts it again by itself, within five minutes. If it does not, `sudo journalctl -u kubelet -n 50` "
-            f"on {node} shows why"
+        why = on_host(node, "sudo journalctl -u kubelet -n 50", "see")
+        return steps(
+            "wait: kubelet starts it again by itself, within five minutes", when("if it does not", why)
         )
 
 
@@ -215,11 +216,11 @@ class Container(Stoppable):
         )
         return _journal_entries(host.lines(command), since)
 
-    def advise_start(self, node: str) -> str:
-        return f"run `sudo {self.engine} start {self.name}` on {node}"
+    def advise_start(self, node: str) -> Fix:
+        return on_host(node, f"sudo {self.engine} start {self.name}")
 
-    def advise_stop(self, node: str) -> str:
-        return f"run `sudo {self.engine} stop {self.name}` on {node}"
+    def advise_stop(self, node: str) -> Fix:
+        return on_host(node, f"sudo {self.engine} stop {self.name}")
 
     def stop_command(self, *, kill: bool = False) -> Command:
         return self._command("stop", "-t", str(1 if kill else POD_GRACE))
@@ -262,10 +263,10 @@ class ContainerUnit(Stoppable):
         source = Container(self.engine, self.container) if self.engine_has_log else self.unit
         return source.log(host, lines, follow=follow, since=since)
 
-    def advise_start(self, node: str) -> str:
+    def advise_start(self, node: str) -> Fix:
         return self.unit.advise_start(node)
 
-    def advise_stop(self, node: str) -> str:
+    def advise_stop(self, node: str) -> Fix:
         return self.unit.advise_stop(node)
 
     def stop_command(self, *, kill: bool = False) -> Command:
@@ -299,18 +300,19 @@ class MissingRunner(Runner):
             return Unit(self.former).log(host, lines, follow=follow, since=since)
         return iter(())
 
-    def advise_start(self, node: str) -> str:
+    def advise_start(self, node: str) -> Fix:
         engine, _, container = self.former.partition(":")  # ENGINE:NAME, NAME.service, or a manifest's path
+        data = f"with its data in {self.data}"
         if engine in ENGINES:
-            return (
-                f"create the container {container} on {node} again with its data in {self.data}, as with "
-                f'"{engine} compose up -d", or start {engine} if that is stopped'
+            create = (
+                f'create the container {container} on {node} again {data}, as with "{engine} compose up -d"'
             )
+            return by_hand(create).or_else(f"start {engine} if that is stopped")
         if self.former.endswith(".service"):
-            return f"unmask {self.former} on {node}, or put it and its settings back, with its data in {self.data}"
+            return by_hand(f"unmask {self.former} on {node}, or put it and its settings back, {data}")
         if self.former:
-            return f"put {self.former} back on {node}, with its data in {self.data}"
-        return f"start etcd on {node} in a unit or a container, with its data in {self.data}"
+            return by_hand(f"put {self.former} back on {node}, {data}")
+        return by_hand(f"start etcd on {node} in a unit or a container, {data}")
 
 
 def _whole_lines(lines: Iterable[str]) -> Iterator[str]:

@@ -13,8 +13,8 @@ from ..engine.session.cache import work_folder
 from ..engine.session.task_policy import TaskPolicy
 from ..errors import Failed, UsageError
 from .certificates import passphrase_from
-from .runner.flags import choose_inventory, helps
-from .runner.inventory_choice import DEFAULT
+from .runner.flags import helps
+from .runner.inventory_choice import DEFAULT, choose_inventory
 from .runner.printed_commands import remember_inventory
 from .runner.running import ChangeFlags, changing, run_and_report, screen, user_interface
 
@@ -148,6 +148,6 @@ def _take_backup(session: Session) -> None:
     session.ui.tell(saved_text(result))
     if result.problems:
         raise Failed(
-            f"{'; '.join(result.problems)}; no further member was restarted",
+            f"{'; '.join(map(str, result.problems))}; no further member was restarted",
             "fix that and run `adopt` again, or run `adopt --undo`",
         )

@@ -14,7 +14,8 @@ from invoke.exceptions import Exit
 from ..engine.session.cache import work_folder
 from ..engine.session.task_policy import read_policy, upkeep_policy
 from ..values.ending import Ending
-from .runner.flags import choose_inventory, command, helps
+from .runner.flags import command, helps
+from .runner.inventory_choice import choose_inventory
 from .runner.running import (
     ChangeFlags,
     changing_without_question,
@@ -73,7 +74,7 @@ def backup_save(
     with progress(out) as listen:
         result = take_backup(path, user_interface(out, listen), request, with_pki=with_pki)
     for warning in (*result.problems, *result.warnings):
-        out.warn(warning)
+        out.warn(warning.sentence)
     out.result(saved_text(result), saved_document(result))
     if result.problems:
         raise Exit(code=1)

@@ -14,9 +14,9 @@ from invoke.exceptions import Exit
 
 from ..engine.session.task_policy import ClientUpdate, read_policy
 from ..engine.session.user_interface import UserInterface
-from ..values.codes import Coded
 from ..values.ending import Ending
-from .runner.flags import choose_inventory, command, helps
+from .runner.flags import command, helps
+from .runner.inventory_choice import choose_inventory
 from .runner.running import consent_on, screen, user_interface
 
 if TYPE_CHECKING:
@@ -51,6 +51,7 @@ def maintain(
     from ..features.maintain.maintain import Procedures
     from ..features.maintain.maintain import maintain as operation
     from ..features.maintain.views.report import report_document, report_text
+    from ..values.finding import Finding
     from .runner.open_session import open_session
 
     out = screen(output)
@@ -69,7 +70,7 @@ def maintain(
     )
     metrics_file = Path(metrics).expanduser() if metrics else None
     report = operation(cluster, procedures, metrics_file, dry_run=dry_run)
-    report.add(Coded("warning", warning) for warning in warnings)
+    report.findings.extend(Finding("warning", warning) for warning in warnings)
     out.result(report_text(report, out.commands), report_document(report))
     if report.findings:
         raise Exit(code=1)

@@ -15,8 +15,6 @@ class Coded(str):
     """
 
     code: str
-    fix = ""
-    """The sentence's last part, which says what to do; empty unless `with_fix` added it."""
 
     def __new__(cls, code: str, sentence: str) -> Coded:
         """Take the code first, so that a long sentence does not hide it."""
@@ -27,12 +25,6 @@ class Coded(str):
     def with_text(self, sentence: str) -> Coded:
         """Return another sentence with the same code."""
         return type(self)(self.code, sentence)
-
-    def with_fix(self, fix: str, joint: str = "; ") -> Coded:
-        """Return this sentence followed by what to do."""
-        advice = self.with_text(f"{self}{joint}{fix}")
-        advice.fix = fix
-        return advice
 
     def __getnewargs__(self) -> tuple[str, str]:  # type: ignore[override]  # for copy and pickle
         return self.code, str(self)

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass
+
+from .commands import TaskCall
 
 FLAGS = {
     "deploy": (),
@@ -31,21 +32,8 @@ _VALUE = re.compile(r"[^-`\x00-\x1f\x7f-\x9f][^`\x00-\x1f\x7f-\x9f]{0,499}")
 
 
 @dataclass(frozen=True)
-class Ending:
-    """A task with its flags. A flag without a value has an empty one."""
-
-    task: str
-    flags: tuple[tuple[str, str], ...] = ()
-
-    @classmethod
-    def of(cls, task: str, **flags: bool | int | str | Sequence[str] | None) -> Ending:
-        """Take the flags as a task gets them, and leave out those that were not given."""
-        pairs = []
-        for name, given in flags.items():
-            flag = name.rstrip("_").replace("_", "-")
-            values = given if isinstance(given, list | tuple) else [given]
-            pairs += [(flag, "" if value is True else str(value)) for value in values if value]
-        return cls(task, tuple(pairs))
+class Ending(TaskCall):
+    """The task that finishes a change."""
 
     @property
     def is_valid(self) -> bool:
@@ -70,8 +58,7 @@ class Ending:
         return Ending(self.task, (*self.without("node").flags, *(("node", node) for node in nodes)))
 
     def __str__(self) -> str:
-        words = [word for flag, value in self.without(UNRECORDED).flags for word in (f"--{flag}", value)]
-        return shlex.join([self.task, *filter(None, words)])
+        return str(TaskCall(self.task, self.without(UNRECORDED).flags))
 
 
 BY_DEPLOY = Ending("deploy")

@@ -41,7 +41,7 @@ from etcdctl_remote.features.auth import admin
 from etcdctl_remote.features.certificates import revocation_check
 from etcdctl_remote.features.certificates.acceptance import Acceptance
 from etcdctl_remote.features.status import log_events
-from etcdctl_remote.observed.host.findings import Finding, Grade
+from etcdctl_remote.observed.host.findings import CheckResult, Grade
 from etcdctl_remote.observed.member.answers import MemberConnections
 from etcdctl_remote.pki import crl, reading
 from etcdctl_remote.plan import execute
@@ -308,7 +308,7 @@ def _connect_checks(terminal: Terminal, patch) -> None:
     def check_data(cluster, generation, fleet, scope):
         wiped = (host for host in fleet.hosts.values() if host.machine.marker and host.machine.log is None)
         advice = "its data is lost: run `replace-node --name {}`"
-        return [Finding(host.name, "data", Grade.FAIL, advice.format(host.name)) for host in wiped]
+        return [CheckResult(host.name, "data", Grade.FAIL, advice.format(host.name)) for host in wiped]
 
     def probe(host, address, port, credential, protocol):
         """Refuse a certificate that is in the port's revocation list."""

@@ -27,7 +27,7 @@ def test_no_string_hides_a_meaning_in_its_class():
     nodes = (node for path in MODULES for node in ast.walk(tree_of(path.read_text("utf-8"))))
     classes = (node for node in nodes if isinstance(node, ast.ClassDef))
     strings = {node.name for node in classes if "str" in map(ast.unparse, node.bases)}
-    assert strings - {"NoneToStart"} == {"Coded"}
+    assert strings == {"Coded"}
 
 
 def test_every_folder_of_the_package_says_what_it_is_for():

@@ -7,6 +7,7 @@ import re
 from functools import cache
 
 from ...errors import UsageError
+from ...values.fix import NO_FIX, Fix, run, steps, when
 from ..layout import Layout
 from . import render
 from .spec import Platform
@@ -21,11 +22,12 @@ def is_edited() -> bool:
     return essence(render.unit_source()) != RELEASED
 
 
-def with_edit_as_suspect(fix: str) -> str:
+def with_edit_as_suspect(fix: Fix | str) -> Fix:
     """Extend the fix for a unit that fails, if the template is edited: nothing on the host points to that file."""
-    if not is_edited():
-        return fix
-    return f"{fix}. If the cause is your edit of {render.templates() / render.UNIT}, take it back and run `deploy`"
+    undo = when(f"if the cause is your edit of {render.templates() / render.UNIT}", "take it back").also(
+        run("deploy")
+    )
+    return steps(fix, undo if is_edited() else NO_FIX)
 
 
 def essence(text: str) -> str:

@@ -39,7 +39,7 @@ def _hints(session: Session, state: ClusterState, silent: list[str]) -> Iterator
     replacements = {vacancy.lost: vacancy.command for vacancy in vacant}
     for name in silent:
         if name in replacements:
-            yield f"if {name} is lost permanently, run {replacements[name]}"
+            yield f"if {name} is lost permanently, {replacements[name]}"
         elif state.has_quorum and member_of(cluster, state, cluster.node(name)):
             yield (
                 f"if {name} is lost permanently, run `remove-node --name {name}`, or give it `remove: true` in the "

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Problem
-from ...observed.host.findings import Finding, Grade
+from ...observed.host.findings import CheckResult, Grade
 from ...pki.generation import Generation
 from .facts import Facts
 
@@ -40,16 +40,16 @@ class CheckedHost:
         formed = self.generation.formed  # the store's record of the cluster; None if never seen running
         return formed is not None and self.facts.wal_cluster_id == formed.cluster_id
 
-    def finding(self, check: str, result: Grade, message: str) -> Finding:
-        return Finding(self.node.name, check, result, message)
+    def finding(self, check: str, result: Grade, message: str) -> CheckResult:
+        return CheckResult(self.node.name, check, result, message)
 
 
-Check = Callable[[CheckedHost], Iterable[Finding]]
+Check = Callable[[CheckedHost], Iterable[CheckResult]]
 
 
-def as_finding(node: str, check: str, answer: Finding | Exception) -> Finding:
+def as_finding(node: str, check: str, answer: CheckResult | Exception) -> CheckResult:
     """Return the finding of a check that ran on a host. An exception counts as a failure of that check."""
-    if isinstance(answer, Finding):
+    if isinstance(answer, CheckResult):
         return answer
     message = answer.message if isinstance(answer, Problem) else str(answer)
-    return Finding(node, check, Grade.FAIL, message)
+    return CheckResult(node, check, Grade.FAIL, message)

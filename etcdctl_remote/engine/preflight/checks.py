@@ -12,7 +12,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import CommandFailed, Problem, Refused, SudoFailed, mark_unchanged, message_without_host
 from ...observed.connectivity import firewall
 from ...observed.connectivity.connections import Trial, among
-from ...observed.host.findings import Finding, Grade
+from ...observed.host.findings import CheckResult, Grade
 from ...pki.generation import Generation
 from ...remote.fleet import HOSTS, Fleet
 from ...remote.host import Host
@@ -62,7 +62,7 @@ class Scope:
 
 def run(
     cluster: ClusterSpec, generation: Generation, fleet: Fleet, scope: Scope = Scope()
-) -> tuple[Finding, ...]:
+) -> tuple[CheckResult, ...]:
     """Run all checks on the fleet's hosts at once: facts, units, then the network, then the disks.
 
     A host that fails to answer is a finding.
@@ -93,7 +93,7 @@ def run(
 
 def _check_network(
     cluster: ClusterSpec, generation: Generation, fleet: Fleet, facts: Mapping[str, Facts], scope: Scope
-) -> list[Finding]:
+) -> list[CheckResult]:
     """Test the connections between the hosts of `facts`, and judge their round-trip times."""
     facts = {
         name: replace(host_facts, etcd_on_other_ports=scope.moving) for name, host_facts in facts.items()
@@ -109,7 +109,7 @@ def _lacks_cluster_ca(cluster: ClusterSpec, generation: Generation, facts: Itera
     return generation.new_authorities and any(host_facts.marker == cluster.name for host_facts in facts)
 
 
-def failed_checks(findings: Iterable[Finding]) -> tuple[Finding, ...]:
+def failed_checks(findings: Iterable[CheckResult]) -> tuple[CheckResult, ...]:
     """Return the failures. Each makes a deploy pointless or unsafe."""
     return tuple(finding for finding in findings if finding.result is Grade.FAIL)
 
@@ -121,7 +121,7 @@ def refuse_failing(
     scope: Scope = Scope(),
     cleared: Collection[str] = (),
     leaving: Collection[str] = (),
-) -> tuple[Finding, ...]:
+) -> tuple[CheckResult, ...]:
     """Run the checks that can forbid a deploy; Refused lists every failure of every node at once.
 
     A caller may turn off `scope.network` if healthy members prove that it works. The data check is ignored for
@@ -148,7 +148,7 @@ def refuse_failing(
     return findings
 
 
-def _is_ignored(failure: Finding, cleared: Collection[str], leaving: Collection[str]) -> bool:
+def _is_ignored(failure: CheckResult, cleared: Collection[str], leaving: Collection[str]) -> bool:
     """Whether a failed check does not forbid the deploy; see `refuse_failing`."""
     if failure.check == RECORDED:  # sudo logs its input; a plan that uploads keys checks that itself
         return True
@@ -179,7 +179,9 @@ def progress_counter(sent: Sent) -> Callable[[], None]:
     return count_one
 
 
-def _gather_facts(cluster: ClusterSpec, fleet: Fleet, sent: Sent) -> tuple[dict[str, Facts], list[Finding]]:
+def _gather_facts(
+    cluster: ClusterSpec, fleet: Fleet, sent: Sent
+) -> tuple[dict[str, Facts], list[CheckResult]]:
     """Collect every host's facts. A host that denies root or does not respond becomes a finding."""
     count_host = progress_counter(sent)
 
@@ -195,10 +197,10 @@ def _gather_facts(cluster: ClusterSpec, fleet: Fleet, sent: Sent) -> tuple[dict[
     return facts, failures
 
 
-def _failure(node: str, error: Exception) -> Finding:
+def _failure(node: str, error: Exception) -> CheckResult:
     if not isinstance(error, Problem):
         text = str(error) if isinstance(error, ValueError) else f"{type(error).__name__}: {error}"
-        return Finding(node, "facts", Grade.FAIL, text)
+        return CheckResult(node, "facts", Grade.FAIL, text)
     if isinstance(error, CommandFailed):
         check = "facts"
     elif isinstance(error, SudoFailed):
@@ -206,4 +208,4 @@ def _failure(node: str, error: Exception) -> Finding:
     else:
         check = "ssh"
     fix = f" → {error.hint}" if error.hint else ""
-    return Finding(node, check, Grade.FAIL, message_without_host(node, error) + fix)
+    return CheckResult(node, check, Grade.FAIL, message_without_host(node, error) + fix)

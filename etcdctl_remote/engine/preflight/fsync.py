@@ -13,7 +13,7 @@ from collections.abc import Callable, Sequence
 from ... import scripts
 from ...desired.inventory.model import ClusterSpec
 from ...errors import CommandFailed, TimedOut
-from ...observed.host.findings import Finding, Grade
+from ...observed.host.findings import CheckResult, Grade
 from ...remote.fleet import HOSTS, Fleet
 from ...remote.host import Command, Host
 from .checked_host import as_finding
@@ -39,15 +39,17 @@ def read(output: str) -> list[float]:
     return sorted(float(seconds) * 1000 for seconds in took)
 
 
-def measure(cluster: ClusterSpec, fleet: Fleet, on_done: Callable[[], None] = lambda: None) -> list[Finding]:
+def measure(
+    cluster: ClusterSpec, fleet: Fleet, on_done: Callable[[], None] = lambda: None
+) -> list[CheckResult]:
     """Measure the WAL's disk on every node, one finding each; `on_done` is called after each."""
     path = cluster.paths.wal or cluster.paths.data
 
-    def measure_host(host: Host) -> Finding:
+    def measure_host(host: Host) -> CheckResult:
         try:
             return speed_finding(host.name, path, read(host.run(command(path)).text))
         except (CommandFailed, TimedOut) as problem:
-            return Finding(host.name, "fsync", Grade.WARN, f"cannot be measured: {problem.message}")
+            return CheckResult(host.name, "fsync", Grade.WARN, f"cannot be measured: {problem.message}")
         finally:
             on_done()
 
@@ -55,14 +57,16 @@ def measure(cluster: ClusterSpec, fleet: Fleet, on_done: Callable[[], None] = la
     return [as_finding(name, "fsync", answer) for name, answer in answers.items()]
 
 
-def speed_finding(node: str, path: str, write_times: Sequence[float]) -> Finding:
+def speed_finding(node: str, path: str, write_times: Sequence[float]) -> CheckResult:
     """Compare the 99th percentile with etcd's goal. A slow disk is only a warning."""
     if not write_times:
-        return Finding(node, "fsync", Grade.WARN, f"cannot be measured: no write to {path} finished in time")
+        return CheckResult(
+            node, "fsync", Grade.WARN, f"cannot be measured: no write to {path} finished in time"
+        )
     nearest_rank = math.ceil(0.99 * len(write_times))
     percentile = sorted(write_times)[nearest_rank - 1]
     measured = f"99 % of {len(write_times)} fdatasync writes at {path} took at most {percentile:.3g} ms"
     if percentile <= GOAL_MS:
-        return Finding(node, "fsync", Grade.PASS, f"{measured} (etcd recommends at most {GOAL_MS:g} ms)")
+        return CheckResult(node, "fsync", Grade.PASS, f"{measured} (etcd recommends at most {GOAL_MS:g} ms)")
     advice = f"etcd recommends at most {GOAL_MS:g} ms: put {path} on a dedicated SSD (`paths.wal` can be another disk)"
-    return Finding(node, "fsync", Grade.WARN, f"{measured}; {advice}")
+    return CheckResult(node, "fsync", Grade.WARN, f"{measured}; {advice}")

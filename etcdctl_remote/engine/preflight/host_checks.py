@@ -11,7 +11,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...observed.connectivity.sockets import as_address
 from ...observed.diagnosis.log_patterns import TRUST_PROGRAMS
-from ...observed.host.findings import Finding, Grade
+from ...observed.host.findings import CheckResult, Grade
 from ...observed.host.foreign import LEAVE_UNTOUCHED
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
@@ -48,7 +48,9 @@ UNLIMITED = 1 << 30
 """The number of open files that a limit of `infinity` stands for: the kernel's own ceiling (fs.nr_open)."""
 
 
-def check_hosts(cluster: ClusterSpec, generation: Generation, facts: Mapping[str, Facts]) -> list[Finding]:
+def check_hosts(
+    cluster: ClusterSpec, generation: Generation, facts: Mapping[str, Facts]
+) -> list[CheckResult]:
     """Run every check on every host we have facts of, in the inventory's order."""
     offsets = {name: host_facts.clock - host_facts.asked_at for name, host_facts in facts.items()}
     median_offset = median(offsets.values()) if offsets else 0.0
@@ -60,7 +62,7 @@ def check_hosts(cluster: ClusterSpec, generation: Generation, facts: Mapping[str
     return [finding for host in hosts for check in CHECKS for finding in check(host)]
 
 
-def login(host: CheckedHost) -> Iterator[Finding]:
+def login(host: CheckedHost) -> Iterator[CheckResult]:
     user = host.node.ssh.user or "the login user"
     yield host.finding("ssh", Grade.PASS, f"logged in to {host.node.host}")
     if host.facts.uid == 0:
@@ -71,7 +73,7 @@ def login(host: CheckedHost) -> Iterator[Finding]:
         yield host.finding("sudo", Grade.FAIL, f"commands run as uid {host.facts.uid}, not as root: {fix}")
 
 
-def sudo_recording(host: CheckedHost) -> Iterator[Finding]:
+def sudo_recording(host: CheckedHost) -> Iterator[CheckResult]:
     """Report what sudo would record in its log, where others may read it."""
     if sudo_log := host.facts.recorded:
         yield host.finding(
@@ -79,7 +81,7 @@ def sudo_recording(host: CheckedHost) -> Iterator[Finding]:
         )
 
 
-def certificates(host: CheckedHost) -> Iterator[Finding]:
+def certificates(host: CheckedHost) -> Iterator[CheckResult]:
     """Fail if the host is a member but the certificate store is empty: its certificates cannot be checked."""
     if host.generation.new_authorities and host.facts.marker == host.cluster.name:
         folder = f"certs/{host.cluster.name}"
@@ -90,7 +92,7 @@ def certificates(host: CheckedHost) -> Iterator[Finding]:
         yield host.finding("certificates", Grade.FAIL, text)
 
 
-def system(host: CheckedHost) -> Iterator[Finding]:
+def system(host: CheckedHost) -> Iterator[CheckResult]:
     yield host.finding("os", Grade.PASS, f"{host.facts.os}, kernel {host.facts.kernel}")
     if arch := ARCHES.get(host.facts.machine):
         yield host.finding("architecture", Grade.PASS, arch)
@@ -100,7 +102,7 @@ def system(host: CheckedHost) -> Iterator[Finding]:
         yield host.finding("architecture", Grade.FAIL, text)
 
 
-def init(host: CheckedHost) -> Iterator[Finding]:
+def init(host: CheckedHost) -> Iterator[CheckResult]:
     facts = host.facts
     if facts.init != "systemd":
         text = (
@@ -116,7 +118,7 @@ def init(host: CheckedHost) -> Iterator[Finding]:
     yield host.finding("systemd", Grade.PASS, f"systemd {version}")
 
 
-def commands(host: CheckedHost) -> Iterator[Finding]:
+def commands(host: CheckedHost) -> Iterator[CheckResult]:
     if missing := host.facts.missing_commands:
         text = f"missing: {', '.join(missing)}; install the packages that provide them"
         yield host.finding("commands", Grade.FAIL, text)
@@ -124,7 +126,7 @@ def commands(host: CheckedHost) -> Iterator[Finding]:
         yield host.finding("commands", Grade.PASS, "all required commands are installed")
 
 
-def clock(host: CheckedHost) -> Iterator[Finding]:
+def clock(host: CheckedHost) -> Iterator[CheckResult]:
     """Compare the host's clock with those of the other nodes, and with the certificates' dates."""
     now = datetime.fromtimestamp(host.facts.clock, UTC)
     fix = "synchronize the host's clock with NTP (chrony, systemd-timesyncd)"
@@ -161,7 +163,7 @@ def _laptop_clock_advice(host: CheckedHost) -> str:
     )
 
 
-def address(host: CheckedHost) -> Iterator[Finding]:
+def address(host: CheckedHost) -> Iterator[CheckResult]:
     bind = as_address(host.node.bind_address)
     facts = host.facts
     interfaces = [(name, as_address(cidr.partition("/")[0]), cidr) for name, cidr in facts.addresses]
@@ -182,7 +184,7 @@ def address(host: CheckedHost) -> Iterator[Finding]:
         yield host.finding("address", Grade.FAIL, text)
 
 
-def listeners(host: CheckedHost) -> Iterator[Finding]:
+def listeners(host: CheckedHost) -> Iterator[CheckResult]:
     facts = host.facts
     taken = False
     for kind, port in ports(host.cluster).items():
@@ -215,7 +217,7 @@ def _port_in_use_advice(host: CheckedHost, kind: str, owner: Process) -> str:
     return fix
 
 
-def service(host: CheckedHost) -> Iterator[Finding]:
+def service(host: CheckedHost) -> Iterator[CheckResult]:
     """Find an etcd.service that we did not install. Our unit file would override a packaged one."""
     unit = host.facts.unit
     fragment = host.facts.unit.fragment  # the unit file that systemd has loaded
@@ -242,7 +244,7 @@ def service(host: CheckedHost) -> Iterator[Finding]:
         yield host.finding("service", Grade.PASS, unit.active if unit.load else "not installed")
 
 
-def packages(host: CheckedHost) -> Iterator[Finding]:
+def packages(host: CheckedHost) -> Iterator[CheckResult]:
     """Warn of packages that would act on our etcd. If a package's own etcd is running, `service` reports it."""
     runs_foreign_etcd = host.facts.unit.running and not host.facts.runs_our_etcd and not host.deployed
     if not runs_foreign_etcd:
@@ -250,7 +252,7 @@ def packages(host: CheckedHost) -> Iterator[Finding]:
             yield host.finding("package", Grade.WARN, f"{package} → {package.fix}")
 
 
-def needrestart(host: CheckedHost) -> Iterator[Finding]:
+def needrestart(host: CheckedHost) -> Iterator[CheckResult]:
     """Warn if a library's update would restart etcd. etcd's own releases use no library, but a distribution's build does."""
     if host.facts.needrestart and (host.cluster.release.from_distribution or host.facts.uses_libraries):
         text = (
@@ -260,7 +262,7 @@ def needrestart(host: CheckedHost) -> Iterator[Finding]:
         yield host.finding("needrestart", Grade.WARN, text)
 
 
-def programs(host: CheckedHost) -> Iterator[Finding]:
+def programs(host: CheckedHost) -> Iterator[CheckResult]:
     """Find other binaries where our links go. On a host that we deployed, this is only a warning."""
     foreign = [path for path in host.facts.foreign if path != Layout.UNIT]
     if foreign and not host.deployed:
@@ -277,7 +279,7 @@ def programs(host: CheckedHost) -> Iterator[Finding]:
         yield host.finding("programs", Grade.PASS, f"no other etcd binaries in {host.cluster.paths.bin}")
 
 
-def memory(host: CheckedHost) -> Iterator[Finding]:
+def memory(host: CheckedHost) -> Iterator[CheckResult]:
     total = host.facts.memory.get("MemTotal")
     free = host.facts.memory.get("MemAvailable")
     if total is None or free is None:
@@ -297,7 +299,7 @@ def memory(host: CheckedHost) -> Iterator[Finding]:
         yield host.finding("memory", Grade.PASS, sizes)
 
 
-def limits(host: CheckedHost) -> Iterator[Finding]:
+def limits(host: CheckedHost) -> Iterator[CheckResult]:
     """Check how many files etcd may open. A service cannot get more than systemd's own limit."""
     settings = host.cluster.service.get("LimitNOFILE")
     last_setting = settings[-1] if settings else ""
@@ -316,7 +318,7 @@ def limits(host: CheckedHost) -> Iterator[Finding]:
         yield host.finding("limits", Grade.PASS, f"{bound} open files")
 
 
-def surroundings(host: CheckedHost) -> Iterator[Finding]:
+def surroundings(host: CheckedHost) -> Iterator[CheckResult]:
     """Report facts that never block a deploy, but may explain later problems."""
     facts = host.facts
     if facts.proxies:

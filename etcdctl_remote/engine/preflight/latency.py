@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.setting_checks import number_in
 from ...observed.connectivity.sockets import as_address
-from ...observed.host.findings import Finding, Grade
+from ...observed.host.findings import CheckResult, Grade
 from ...pki.profiles import Address
 
 CHECK = "latency"
@@ -47,7 +47,7 @@ def round_trips(lines: Iterable[str]) -> dict[Address, float]:
     return fastest
 
 
-def latency(cluster: ClusterSpec, trips: Trips) -> Iterator[Finding]:
+def latency(cluster: ClusterSpec, trips: Trips) -> Iterator[CheckResult]:
     """Propose both settings if the current ones are too short for the farthest members."""
     if not trips:
         return
@@ -62,7 +62,7 @@ def latency(cluster: ClusterSpec, trips: Trips) -> Iterator[Finding]:
         "healthy members may lose their leader. Copy the `settings` below this table into the inventory"
     )
     lines = ("settings:", f"  heartbeat-interval: {proposed}", f"  election-timeout: {proposed * 10}")
-    yield Finding(source, CHECK, Grade.WARN, text, lines)
+    yield CheckResult(source, CHECK, Grade.WARN, text, lines)
 
 
 def timeouts(cluster: ClusterSpec) -> tuple[int, int]:

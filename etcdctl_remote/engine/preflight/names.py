@@ -12,7 +12,7 @@ from ...desired.host import listeners
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...observed.connectivity.connections import Connection
 from ...observed.connectivity.sockets import as_address
-from ...observed.host.findings import Finding, Grade
+from ...observed.host.findings import CheckResult, Grade
 from ...pki.profiles import Address
 from .facts import Facts
 from .facts_command import host_names
@@ -21,7 +21,7 @@ NAMES = "names"
 AddressSet = frozenset[Address]
 
 
-def names(cluster: ClusterSpec, facts: Mapping[str, Facts]) -> Iterator[Finding]:
+def names(cluster: ClusterSpec, facts: Mapping[str, Facts]) -> Iterator[CheckResult]:
     advertised_names = host_names(cluster)
     named_nodes = [node for node in cluster.nodes if node.advertised in advertised_names]
     for host, host_facts in facts.items():
@@ -31,13 +31,15 @@ def names(cluster: ClusterSpec, facts: Mapping[str, Facts]) -> Iterator[Finding]
             problems += _check_loopback(host_facts, node)
         yield from problems
         if not advertised_names:
-            yield Finding(host, NAMES, Grade.PASS, "not needed: all URLs use IP addresses")
+            yield CheckResult(host, NAMES, Grade.PASS, "not needed: all URLs use IP addresses")
         elif not problems:
             text = "; ".join(f"{name} resolves to {_format(resolved)}" for name, resolved in by_name.items())
-            yield Finding(host, NAMES, Grade.PASS, text)
+            yield CheckResult(host, NAMES, Grade.PASS, text)
 
 
-def explain_by_address(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: Connection) -> Finding | None:
+def explain_by_address(
+    cluster: ClusterSpec, facts: Mapping[str, Facts], conn: Connection
+) -> CheckResult | None:
     """Explain a failed connection that went to an address of the right host, at which etcd does not listen."""
     if not {conn.source, conn.target} <= facts.keys():
         return None
@@ -63,10 +65,10 @@ def explain_by_address(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: C
         f"{setting}, another address of this host. Members and clients connect there, but etcd listens on "
         f"{node.bind_address} ({key}.address): set {key}.address to {min(map(str, dialled_on_host))}, or {alternative}"
     )
-    return Finding(node.name, "address", Grade.FAIL, text)
+    return CheckResult(node.name, "address", Grade.FAIL, text)
 
 
-def explain_by_name(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: Connection) -> Finding | None:
+def explain_by_name(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: Connection) -> CheckResult | None:
     """Explain a failed connection by the name that it used; None if the name is not the cause."""
     host_facts = facts.get(conn.source)
     node = cluster.node(conn.target)
@@ -86,20 +88,20 @@ def explain_by_name(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: Conn
         "where nothing responds, but "
         f"{node.name} has {node.bind_address}: fix DNS or /etc/hosts. Behind NAT, open etcd's ports on the way"
     )
-    return Finding(host_facts.node, NAMES, Grade.FAIL, text)
+    return CheckResult(host_facts.node, NAMES, Grade.FAIL, text)
 
 
 def addresses(texts: Iterable[str]) -> AddressSet:
     return frozenset(address for text in texts if (address := as_address(text)))
 
 
-def _check_resolution(host: str, by_name: Mapping[str, AddressSet]) -> Iterator[Finding]:
+def _check_resolution(host: str, by_name: Mapping[str, AddressSet]) -> Iterator[CheckResult]:
     if unresolved := [name for name, resolved in by_name.items() if not resolved]:
         fix = "fix DNS or /etc/hosts, or advertise an IP address"
-        yield Finding(host, NAMES, Grade.FAIL, f"this host cannot resolve {', '.join(unresolved)}: {fix}")
+        yield CheckResult(host, NAMES, Grade.FAIL, f"this host cannot resolve {', '.join(unresolved)}: {fix}")
 
 
-def _check_loopback(host_facts: Facts, node: NodeSpec) -> Iterator[Finding]:
+def _check_loopback(host_facts: Facts, node: NodeSpec) -> Iterator[CheckResult]:
     """Find a member's name that a host resolves to its own loopback only, where the member does not listen."""
     name = node.advertised
     resolved = addresses(host_facts.names.get(name, ()))
@@ -112,10 +114,10 @@ def _check_loopback(host_facts: Facts, node: NodeSpec) -> Iterator[Finding]:
     fix = f"change the address to {node.bind_address}{_cloud_init_hint(host_facts)}"
     if host_facts.node == node.name:
         effect = "where etcd does not listen, so `etcdctl endpoint health --cluster` fails here"
-        yield Finding(host_facts.node, NAMES, Grade.WARN, f"{where}, {effect}; {fix}")
+        yield CheckResult(host_facts.node, NAMES, Grade.WARN, f"{where}, {effect}; {fix}")
     else:
         effect = f"a loopback address, so this host cannot reach {node.name}"
-        yield Finding(host_facts.node, NAMES, Grade.FAIL, f"{where}, {effect}; {fix}")
+        yield CheckResult(host_facts.node, NAMES, Grade.FAIL, f"{where}, {effect}; {fix}")
 
 
 def _format(resolved: AddressSet) -> str:

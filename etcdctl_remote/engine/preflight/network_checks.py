@@ -18,9 +18,10 @@ from ...observed.connectivity.firewall import (
     opening_commands,
 )
 from ...observed.connectivity.sockets import Source, is_admitted
-from ...observed.host.findings import Finding, Grade
+from ...observed.host.findings import CheckResult, Grade
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
+from ...values.fix import Fix, on_host, steps
 from .facts import Facts
 from .names import explain_by_address, explain_by_name
 from .network_probe import Probe
@@ -33,7 +34,7 @@ _REJECTED = ("ALERT_UNKNOWN_CA", "ALERT_BAD_CERTIFICATE")
 
 def network_findings(
     cluster: ClusterSpec, generation: Generation, facts: Mapping[str, Facts], probe: Probe
-) -> list[Finding]:
+) -> list[CheckResult]:
     """Turn a probe into findings: one for each blocked port, wrong address or wrong certificate."""
     problems = [
         *blocked_findings(cluster, facts, probe.trials),
@@ -58,7 +59,7 @@ def _awaits_signature(generation: Generation, trial: Trial) -> bool:
     )
 
 
-def _pass_finding(node: str, probe: Probe) -> Finding:
+def _pass_finding(node: str, probe: Probe) -> CheckResult:
     """For a node whose connections all work, say which nodes it reaches and with which source address."""
     outgoing = [trial for trial in probe.trials if trial.conn.source == node and trial.conn.target != node]
     reached = dict.fromkeys(trial.conn.target for trial in outgoing if trial.outcome in ("tls", "connected"))
@@ -72,7 +73,7 @@ def _pass_finding(node: str, probe: Probe) -> Finding:
         where += f", {' '.join(handshakes)} over TLS"
     if addresses:
         where += f", seen as {', '.join(sorted(addresses))}"
-    return Finding(node, CHECK, Grade.PASS, f"reaches {where}")
+    return CheckResult(node, CHECK, Grade.PASS, f"reaches {where}")
 
 
 # -- blocked ---------------------------------------------------------------------------------
@@ -80,7 +81,7 @@ def _pass_finding(node: str, probe: Probe) -> Finding:
 
 def blocked_findings(
     cluster: ClusterSpec, facts: Mapping[str, Facts], trials: Iterable[Trial]
-) -> Iterator[Finding]:
+) -> Iterator[CheckResult]:
     """Report blocked connections: first those that a wrong address or name explains, then the others, grouped by port."""
     explanations = {
         trial: explain_by_address(cluster, facts, trial.conn) or explain_by_name(cluster, facts, trial.conn)
@@ -104,10 +105,10 @@ def blocked_findings(
         )
         text = (
             f"port {port} of {target} ({conns[0].host}) cannot be reached from {who}: {error.lower()}; a firewall "
-            f"{effect}. "
+            f"{effect}"
         )
         for node, hint in _opening_hints(cluster, facts, conns, commands).items():
-            yield Finding(node, CHECK, Grade.FAIL, text + hint)
+            yield CheckResult(node, CHECK, Grade.FAIL, f"{text}; {hint}")
 
 
 def _opening_hints(
@@ -115,14 +116,14 @@ def _opening_hints(
     facts: Mapping[str, Facts],
     conns: Sequence[Connection],
     commands: Mapping[str, Sequence[str]],
-) -> dict[str, str]:
+) -> dict[str, Fix]:
     """Say how to open a port, for each host that may block `conns`. Its hint has all its `commands`, for other ports too."""
     if not (nodes := _firewall_commands(cluster, facts, conns)):
         target = conns[0].target
         sources = [cluster.node(conn.source).bind_address for conn in conns]
         services = _host_rules(cluster, facts, target).rules.services
         return {target: advise_without_rule(target, services, sources, conns[0].port)}
-    return {node: f"On {node}: `{'; '.join(commands[node])}`; {SAVE_RULES_ADVICE}" for node in nodes}
+    return {node: steps(on_host(node, "; ".join(commands[node])), SAVE_RULES_ADVICE) for node in nodes}
 
 
 def _firewall_commands(
@@ -149,7 +150,7 @@ def _host_rules(cluster: ClusterSpec, facts: Mapping[str, Facts], name: str) -> 
 # -- the wrong end ---------------------------------------------------------------------------
 
 
-def handshake_findings(trials: Iterable[Trial]) -> Iterator[Finding]:
+def handshake_findings(trials: Iterable[Trial]) -> Iterator[CheckResult]:
     """Find connections that reach another process, or an etcd whose certificates are rejected."""
     for trial in trials:
         if trial.outcome == "certificate" and UNREADABLE_CERTIFICATE in trial.reason.upper():
@@ -157,25 +158,25 @@ def handshake_findings(trials: Iterable[Trial]) -> Iterator[Finding]:
                 f"{trial.conn}: etcd responds without a certificate: its certificate files on {trial.conn.target} are "
                 "missing or unreadable. Do not restart it. Run `deploy` to restore them"
             )
-            yield Finding(trial.conn.source, CHECK, Grade.FAIL, text)
+            yield CheckResult(trial.conn.source, CHECK, Grade.FAIL, text)
         elif trial.outcome == "certificate":
             text = (
                 f"{trial.conn}: TLS failed: {trial.reason}. Another machine, another process or an etcd with other "
                 f"certificates responds there: check nodes.{trial.conn.target} in the inventory, and `ss -ltnp` on that host"
             )
-            yield Finding(trial.conn.source, CHECK, Grade.FAIL, text, tls=True)
+            yield CheckResult(trial.conn.source, CHECK, Grade.FAIL, text, tls=True)
         elif trial.outcome == "broken":
             text = (
                 f"{trial.conn}: connected, but {trial.reason}: something between the hosts accepts connections "
                 "but does not forward the data (a proxy, a load balancer, or an MTU problem)"
             )
-            yield Finding(trial.conn.source, CHECK, Grade.FAIL, text)
+            yield CheckResult(trial.conn.source, CHECK, Grade.FAIL, text)
 
 
 # -- the wrong source ------------------------------------------------------------------------
 
 
-def _source_findings(cluster: ClusterSpec, generation: Generation, probe: Probe) -> Iterator[Finding]:
+def _source_findings(cluster: ClusterSpec, generation: Generation, probe: Probe) -> Iterator[CheckResult]:
     """Compare each node's source address with its peer certificate, by etcd's own rule."""
     for name in dict.fromkeys(dialler for dialler, _ in probe.sources):
         names = generation.leaf(name, Kind.PEER).names
@@ -194,7 +195,7 @@ def _source_findings(cluster: ClusterSpec, generation: Generation, probe: Probe)
                 f"set `nodes.{name}.names: [{address}]`, "
                 "or fix the route or `address`"
             )
-            yield Finding(name, CHECK, Grade.FAIL if certain else Grade.WARN, text)
+            yield CheckResult(name, CHECK, Grade.FAIL if certain else Grade.WARN, text)
 
 
 def _rejected_addresses(source: Source, names: Iterable[str], probe: Probe, acceptor: str) -> list[str]:
@@ -212,18 +213,20 @@ def _skips_address_check(node: NodeSpec) -> bool:
 # -- not probed ------------------------------------------------------------------------------
 
 
-def _untested_findings(cluster: ClusterSpec, facts: Mapping[str, Facts], probe: Probe) -> Iterator[Finding]:
+def _untested_findings(
+    cluster: ClusterSpec, facts: Mapping[str, Facts], probe: Probe
+) -> Iterator[CheckResult]:
     ports = {"client": cluster.ports.client, "peer": cluster.ports.peer}
     for (node, kind), why in probe.unprobed.items():
         text = f"port {ports[kind]} cannot be tested: {why}"
-        yield Finding(node, CHECK, Grade.WARN, text)
+        yield CheckResult(node, CHECK, Grade.WARN, text)
     for node, why in probe.table_errors.items():
         text = f"the source addresses of connections from and to this host cannot be checked: {why}"
-        yield Finding(node, CHECK, Grade.WARN, text)
+        yield CheckResult(node, CHECK, Grade.WARN, text)
     for absent in cluster.nodes:
         if absent.name not in facts:
             text = "cannot be tested: the host could not be inspected"
-            yield Finding(absent.name, CHECK, Grade.WARN, text)
+            yield CheckResult(absent.name, CHECK, Grade.WARN, text)
     yield from _warnings(
         probe,
         "waiting",
@@ -232,12 +235,12 @@ def _untested_findings(cluster: ClusterSpec, facts: Mapping[str, Facts], probe: 
     yield from _warnings(probe, "tcp", "connected, but TLS cannot be tested: sshd forbids forwarding")
     for trial in probe.trials:
         if trial.outcome == "unknown":
-            yield Finding(
+            yield CheckResult(
                 trial.conn.source, CHECK, Grade.WARN, f"{trial.conn} cannot be tested: {trial.reason}"
             )
 
 
-def _warnings(probe: Probe, outcome: str, text: str) -> Iterator[Finding]:
+def _warnings(probe: Probe, outcome: str, text: str) -> Iterator[CheckResult]:
     """Give one warning for each source node, naming all its connections with this outcome."""
     trials_by_source: dict[str, list[Trial]] = {}
     for trial in probe.trials:
@@ -245,4 +248,4 @@ def _warnings(probe: Probe, outcome: str, text: str) -> Iterator[Finding]:
             trials_by_source.setdefault(trial.conn.source, []).append(trial)
     for source, trials in trials_by_source.items():
         targets = ", ".join(f"{trial.conn.target}:{trial.conn.port}" for trial in trials)
-        yield Finding(source, CHECK, Grade.WARN, f"to {targets}: {text}")
+        yield CheckResult(source, CHECK, Grade.WARN, f"to {targets}: {text}")

@@ -8,7 +8,7 @@ from pathlib import Path
 from ...desired.etcd.release import arch_of
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem
-from ...observed.host.findings import Finding, Grade
+from ...observed.host.findings import CheckResult, Grade
 from ...remote.fleet import Fleet
 from ..releases import acquire
 from ..releases.distribution import Offer, ask_for_offer
@@ -18,7 +18,7 @@ LAPTOP = "laptop"
 """The `node` of findings that are about this computer."""
 
 
-def check_offers(cluster: ClusterSpec, fleet: Fleet, facts: Mapping[str, Facts]) -> list[Finding]:
+def check_offers(cluster: ClusterSpec, fleet: Fleet, facts: Mapping[str, Facts]) -> list[CheckResult]:
     """Say which etcd each host's package mirror offers. Another version only warns if the wanted one is installed."""
     hosts = {name: host for name, host in fleet.hosts.items() if name in facts}
     findings = []
@@ -31,15 +31,15 @@ def check_offers(cluster: ClusterSpec, fleet: Fleet, facts: Mapping[str, Facts])
             grade = Grade.WARN
         else:
             grade = Grade.FAIL
-        findings.append(Finding(name, "release", grade, f"its distribution {answer}{mismatch}"))
+        findings.append(CheckResult(name, "release", grade, f"its distribution {answer}{mismatch}"))
     return findings
 
 
-def check_archives(cluster: ClusterSpec, facts: Collection[Facts], cache: Path) -> list[Finding]:
+def check_archives(cluster: ClusterSpec, facts: Collection[Facts], cache: Path) -> list[CheckResult]:
     """Look for an archive for each architecture on which a host lacks the version. Returns at most one finding."""
     arches = {arch for host in facts if not host.installed and (arch := arch_of(host.machine))}
     if facts and all(host.installed for host in facts):
-        return [Finding(LAPTOP, "release", Grade.PASS, f"every host has etcd {cluster.version}")]
+        return [CheckResult(LAPTOP, "release", Grade.PASS, f"every host has etcd {cluster.version}")]
     if not arches:  # no host answered, or those that lack the version have an unsupported architecture
         return []
     messages: list[str] = []  # progress lines, such as retries, and the result for each architecture
@@ -49,5 +49,5 @@ def check_archives(cluster: ClusterSpec, facts: Collection[Facts], cache: Path) 
             messages.append(where)
     except Problem as problem:
         messages.append(problem.message + (f" → {problem.hint}" if problem.hint else ""))
-        return [Finding(LAPTOP, "release", Grade.FAIL, "; ".join(messages))]
-    return [Finding(LAPTOP, "release", Grade.PASS, "; ".join(messages))]
+        return [CheckResult(LAPTOP, "release", Grade.FAIL, "; ".join(messages))]
+    return [CheckResult(LAPTOP, "release", Grade.PASS, "; ".join(messages))]

@@ -15,7 +15,7 @@ from ...observed.data.directory import describe_contents
 from ...observed.diagnosis.data_loss import FOREIGN_FILES_ADVICE, describe_shared_directory
 from ...observed.diagnosis.remedies import command_for_lost_member
 from ...observed.diagnosis.start_obstacles import chown_command
-from ...observed.host.findings import Finding, Grade
+from ...observed.host.findings import CheckResult, Grade
 from ...observed.host.foreign import LEAVE_UNTOUCHED
 from ...observed.state import Data
 from ...values.quantities import size
@@ -31,7 +31,7 @@ QUOTA = 2 * GIB
 """etcd's default for quota-backend-bytes."""
 
 
-def data(host: CheckedHost) -> Iterator[Finding]:
+def data(host: CheckedHost) -> Iterator[CheckResult]:
     """Check that neither the data directory nor a separate WAL directory holds another cluster's data."""
     facts = host.facts
     paths = host.cluster.paths
@@ -63,7 +63,7 @@ def _grade_directory(host: CheckedHost, path: str, content: Data) -> tuple[Grade
             "If the data is this cluster's and the host was reinstalled, `plan` shows what to do"
         )
     if facts.marker is not None and content != "member" and path == paths.data:
-        fix = f"mount its disk, or run {command_for_lost_member(facts.node, len(host.cluster.nodes))}"
+        fix = f"mount its disk, or {command_for_lost_member(facts.node, len(host.cluster.nodes))}"
         text = f"{holds}, but this host had a member: {fix}. Never start the member without its data"
         return Grade.FAIL, text
     if facts.misowned and facts.user_exists and content == "member":
@@ -76,7 +76,7 @@ def _grade_directory(host: CheckedHost, path: str, content: Data) -> tuple[Grade
     return Grade.PASS, holds
 
 
-def _other_data_dir(host: CheckedHost, override: DataDirOverride) -> Finding:
+def _other_data_dir(host: CheckedHost, override: DataDirOverride) -> CheckResult:
     """Report that the unit names another data directory than the inventory. At least one of the two holds data."""
     path = host.cluster.paths.data
     if host.facts.data != "member":
@@ -89,7 +89,7 @@ def _other_data_dir(host: CheckedHost, override: DataDirOverride) -> Finding:
     return host.finding("data", Grade.WARN, f"{text}: `deploy` fixes this, or shows what to do")
 
 
-def config(host: CheckedHost) -> Iterator[Finding]:
+def config(host: CheckedHost) -> Iterator[CheckResult]:
     """Check the configuration directories that also hold other programs' files.
 
     Such a directory keeps its owner and mode. So root must control this cluster's files there, and etcd's user must be
@@ -111,7 +111,7 @@ def config(host: CheckedHost) -> Iterator[Finding]:
         yield host.finding("config", Grade.PASS, f"{path} is not used by anything else")
 
 
-def access(host: CheckedHost) -> Iterator[Finding]:
+def access(host: CheckedHost) -> Iterator[CheckResult]:
     """Check that etcd's user can enter every directory above its own. Those whose mode a deploy sets do not count."""
     cluster = host.cluster
     facts = host.facts
@@ -131,7 +131,7 @@ def access(host: CheckedHost) -> Iterator[Finding]:
     yield host.finding("access", Grade.WARN if may_pass_by_group else Grade.FAIL, text)
 
 
-def disk(host: CheckedHost) -> Iterator[Finding]:
+def disk(host: CheckedHost) -> Iterator[CheckResult]:
     """Check the free space where etcd is installed and where it writes."""
     paths = host.cluster.paths
     by_path = host.facts.file_systems
@@ -153,7 +153,7 @@ def disk(host: CheckedHost) -> Iterator[Finding]:
         )
 
 
-def room_to_join(cluster: ClusterSpec, facts: Facts, database: int) -> Iterator[Finding]:
+def room_to_join(cluster: ClusterSpec, facts: Facts, database: int) -> Iterator[CheckResult]:
     """Check that a new member has room for the whole database. Without room, the leader sends it again and again."""
     place = facts.file_systems.get(cluster.paths.data)
     needed = database + DATA_SPACE
@@ -164,12 +164,12 @@ def room_to_join(cluster: ClusterSpec, facts: Facts, database: int) -> Iterator[
         )
         if facts.data == "member":
             text += ". The old member's data stays on that disk"
-        yield Finding(facts.node, "disk", Grade.FAIL, text)
+        yield CheckResult(facts.node, "disk", Grade.FAIL, text)
 
 
 def _check_room(
     host: CheckedHost, path: str, required: int, recommended: int, purpose: str
-) -> Iterator[Finding]:
+) -> Iterator[CheckResult]:
     place = host.facts.file_systems.get(path)
     holds_member = path != Layout.RELEASES and host.has_member
     if place is None:
@@ -191,7 +191,7 @@ def _check_room(
         yield host.finding("disk", Grade.WARN, text)
 
 
-def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
+def sandbox_findings(host: CheckedHost) -> Iterator[CheckResult]:
     """Find directories that the unit's sandbox would hide or make read-only, also through symbolic links.
 
     This check is only our model of systemd. So for a running member it only warns: the deploy later tries the new unit
@@ -226,7 +226,7 @@ def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
         yield host.finding("sandbox", Grade.PASS, "the unit lets etcd use its directories")
 
 
-def mounts(host: CheckedHost) -> Iterator[Finding]:
+def mounts(host: CheckedHost) -> Iterator[CheckResult]:
     """Find file systems whose type or mount options do not suit etcd."""
     paths = host.cluster.paths
     by_path = host.facts.file_systems
@@ -248,7 +248,7 @@ def _advise_writable(host: CheckedHost, place: FileSystem) -> str:
     return "repair and remount it, or choose another directory under `paths`"
 
 
-def _check_mount(host: CheckedHost, place: FileSystem) -> Iterator[Finding]:
+def _check_mount(host: CheckedHost, place: FileSystem) -> Iterator[CheckResult]:
     paths = host.cluster.paths
     if "ro" in place.options:
         text = f"{place.mount} is mounted read-only, so {place.path} is not writable: {_advise_writable(host, place)}"

@@ -12,7 +12,7 @@ from ...desired.host.unit_template import with_edit_as_suspect
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...errors import CommandFailed, TimedOut
-from ...observed.host.findings import Finding, Grade
+from ...observed.host.findings import CheckResult, Grade
 from ...pki.generation import Generation
 from ...remote import units
 from ...remote.fleet import HOSTS, Fleet
@@ -37,10 +37,10 @@ def lint(
     fleet: Fleet,
     facts: Mapping[str, Facts],
     on_done: Callable[[], None] = lambda: None,
-) -> list[Finding]:
+) -> list[CheckResult]:
     """Lint the unit on each host that has systemd-analyze, and return one finding each. `on_done` follows each host."""
 
-    def lint_host(host: Host) -> Finding:
+    def lint_host(host: Host) -> CheckResult:
         try:
             text = _render_unit(cluster, generation, facts[host.name])
             output = host.run(units.lint(cluster.paths.etcd, service.LINES), text).text
@@ -59,23 +59,25 @@ def lint(
     return [as_finding(name, "unit", answer) for name, answer in answers.items()]
 
 
-def _success_finding(node: str, systemd: int | None, output: Collection[str]) -> Finding:
+def _success_finding(node: str, systemd: int | None, output: Collection[str]) -> CheckResult:
     """Report what systemd ignores. An output line is `/DROP-IN: REMARK`, or `without OPTION=VALUE` for one of our lines."""
     if ignored := [untrusted.line(line) for line in output if line.startswith("/")]:
-        return Finding(node, "unit", Grade.WARN, f"systemd ignores lines of a drop-in: {'; '.join(ignored)}")
+        return CheckResult(
+            node, "unit", Grade.WARN, f"systemd ignores lines of a drop-in: {'; '.join(ignored)}"
+        )
     unsupported = [line.removeprefix(units.WITHOUT).partition("=")[0] for line in output if line]
     if unsupported:
         options = untrusted.line(", ".join(dict.fromkeys(unsupported)))
         text = f"systemd {systemd} does not support {options}: etcd runs without them"
-        return Finding(node, "unit", Grade.PASS, text)
-    return Finding(node, "unit", Grade.PASS, "systemd accepts the unit")
+        return CheckResult(node, "unit", Grade.PASS, text)
+    return CheckResult(node, "unit", Grade.PASS, "systemd accepts the unit")
 
 
-def _failure_finding(node: str, problem: CommandFailed | TimedOut) -> Finding:
+def _failure_finding(node: str, problem: CommandFailed | TimedOut) -> CheckResult:
     if isinstance(problem, CommandFailed) and problem.exit_status == units.BAD_UNIT:
         output = untrusted.line("; ".join(problem.stderr.strip().split("\n")))
-        return Finding(node, "unit", Grade.FAIL, f"{output} → {with_edit_as_suspect(units.FIX)}")
-    return Finding(node, "unit", Grade.WARN, f"cannot be verified: {problem.message}")
+        return CheckResult(node, "unit", Grade.FAIL, f"{output} → {with_edit_as_suspect(units.FIX)}")
+    return CheckResult(node, "unit", Grade.WARN, f"cannot be verified: {problem.message}")
 
 
 def _render_unit(cluster: ClusterSpec, generation: Generation, host_facts: Facts) -> bytes:

@@ -17,24 +17,30 @@ from ...pki.copies import newest_copy
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...plan.journal_entries import entries, journal_path, read_lines
+from ...values.fix import Fix, by_hand, run, steps, when
 from ..session.session import Session
 from .desired_state import DesiredState
 
 FROM_HOSTS = "`certs.restore --from-hosts`"
-NEW_KEYS = (
-    "`rotate-certs --ca` creates new CAs, which are trusted alongside the old ones. It stops before each step that "
-    "would lock applications out, and shows what they need first"
+NEW_KEYS = steps(
+    run("rotate-certs", ca=True).which("creates new CAs that are trusted alongside the old ones"),
+    "it stops before each step that would lock applications out, and shows what they need first",
 )
 
 
-def advise_restore(cluster: ClusterSpec) -> str:
+def advise_restore(cluster: ClusterSpec) -> Fix:
     """Advise restoring from a copy on this computer, or else from the hosts."""
     if command := _restore_command(cluster):
-        return f"run {command} to restore the certificates from their backup"
-    return (
-        f"if the folder certs/{cluster.name} was moved, or you have a copy of it, put it back. Only if there is no "
-        f"copy, run {FROM_HOSTS} to get everything except the CA keys from the hosts "
-        "(`certs.restore --from FILE` restores a file written by `certs.backup`)"
+        return by_hand(f"run {command} to restore the certificates from their backup")
+    from_hosts = run("certs.restore", from_hosts=True).remark(
+        "to get everything except the CA keys from the hosts"
+    )
+    return steps(
+        f"if the folder certs/{cluster.name} was moved, or you have a copy of it, put it back",
+        when(
+            "only if there is no copy",
+            from_hosts.remark("(`certs.restore --from FILE` restores a file written by `certs.backup`)"),
+        ),
     )
 
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Sequence
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Failed, Refused, mark_unchanged
 from ...observed.diagnosis import data_loss
-from ...observed.diagnosis.member_lists import advise_new_list, describe_wrong_lists
+from ...observed.diagnosis.member_lists import describe_wrong_lists
 from ...observed.health import MemberView
 from ...observed.member.matching import member_at_url, member_of
 from ...observed.member.member_state import Member
@@ -76,7 +76,7 @@ def refuse_no_quorum(cluster: ClusterSpec, state: ClusterState) -> None:
 def refuse_wrong_lists(state: ClusterState) -> None:
     """Refuse while a member has a wrong list: a change of the members or of their version could crash them all."""
     if wrong := describe_wrong_lists(state):
-        raise mark_unchanged(Refused(wrong, advise_new_list(state)))
+        raise mark_unchanged(Refused.of(wrong))
 
 
 def refuse_unchangeable_list(cluster: ClusterSpec, state: ClusterState) -> None:

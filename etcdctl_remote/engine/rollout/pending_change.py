@@ -23,7 +23,8 @@ from ...observed.state import ClusterState
 from ...plan.step import Stage, Step, ignore_progress
 from ...plan.steps.node import Remove, WriteFiles
 from ...values import untrusted
-from ...values.codes import Coded
+from ...values.finding import ANY_MEMBER_FAULT, Consequences, Finding, Layer, anywhere, consequences
+from ...values.fix import by_hand
 from ..session.session import Session
 
 CODE = "member-change-unfinished"
@@ -165,14 +166,14 @@ def _write_step(host: str, notes: Sequence[PendingChange]) -> Step:
     return WriteFiles(host, f"write {path}, until the task is done", (file,), (DirSpec(Layout.OWN, 0o700),))
 
 
-def advice(cluster: ClusterSpec, state: ClusterState) -> dict[str, Coded]:
+def advice(cluster: ClusterSpec, state: ClusterState) -> dict[str, Finding]:
     """For each node that is not a voter, name the command to run again. Other advice could undo the change.
 
     An addition is left out: the usual advice for its node is the same command.
     """
     non_voters = {node.name for node in cluster.nodes if not _started_voter(state, node.name)}
     return {
-        name: Coded(CODE, f"{_advise_rerun(note)} before you do anything else to {name}")
+        name: _unfinished(note, name)
         for note in read(state)
         if note.is_open(state) and note.task is not Task.ADD
         for name in sorted(note.names & non_voters)
@@ -181,7 +182,7 @@ def advice(cluster: ClusterSpec, state: ClusterState) -> dict[str, Coded]:
 
 def unfinished_advice(
     cluster: ClusterSpec, state: ClusterState, removed_nodes: Collection[str]
-) -> list[Coded]:
+) -> list[Finding]:
     """Name the command of every open change, even if all of its nodes are voters or gone.
 
     The note of a removal is on a voter that stays. If that voter missed the task's end, the note is stale: `removed_nodes`
@@ -190,7 +191,7 @@ def unfinished_advice(
     by_node = advice(cluster, state)
     notes = (note for note in read(state) if note.is_open(state) and note.names.isdisjoint(by_node))
     others = (note for note in notes if not (note.task is Task.REMOVE and note.name in removed_nodes))
-    return [*by_node.values(), *(Coded(CODE, _advise_rerun(note)) for note in others)]
+    return [*by_node.values(), *(_unfinished(note) for note in others)]
 
 
 def command_to_join(state: ClusterState, node: str) -> str:
@@ -199,5 +200,17 @@ def command_to_join(state: ClusterState, node: str) -> str:
     return next(notes, PendingChange(node, Task.ADD, node)).command
 
 
-def _advise_rerun(note: PendingChange) -> str:
-    return f"`{note.command}` has not finished: run it again"
+def _unfinished(note: PendingChange, node: str = "") -> Finding:
+    fix = by_hand(f"run it again before you do anything else to {node}" if node else "run it again")
+    return Finding(
+        CODE,
+        f"`{note.command}` has not finished",
+        fix,
+        layer=Layer.MEMBER_CHANGE,
+        explains=put_aside_by_change([node] if node else ()),
+    )
+
+
+def put_aside_by_change(nodes: Collection[str]) -> Consequences:
+    """Name the advice that could undo a change of these nodes, and the faults that it mends at its end."""
+    return consequences(nodes, ANY_MEMBER_FAULT, "unhealthy") | anywhere("even-voters", "schedule-incomplete")

@@ -17,6 +17,7 @@ from ...pki.resealing import protection_warnings
 from ...pki.store import Store
 from ...plan.quorum_gate import Risk
 from ...plan.step import Note, Plan
+from ...values.finding import Trait
 from .desired_state import DesiredState
 from .switch_certificates import has_other_bundle
 
@@ -84,7 +85,7 @@ def with_stalled(desired: DesiredState, plan: Plan, state: ClusterState) -> Plan
         if name in unhealthy:
             continue
         cause = find_cause(desired.cluster, state, name)
-        if cause and not cause.fixed_by_deploy:
+        if cause and not cause.has(Trait.MENDED_BY_DEPLOY):
             blocked.append(f"{name} {describe_cause(desired.cluster, state, name)}")
     all_notes = (*plan.notes, *unhealthy.values(), *blocked)
     return replace(plan, notes=all_notes, incomplete=bool(unhealthy) and not plan.steps)

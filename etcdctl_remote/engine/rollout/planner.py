@@ -40,7 +40,7 @@ def plan(desired: DesiredState, state: ClusterState) -> Plan:
         return bootstrap(desired, state)
     task_plan = plan_rolling(desired, state) if state.has_quorum else repair_without_quorum(desired, state)
     postponed = postponed_replacements(desired, state)
-    return without_postponed(task_plan, postponed).with_notes(downgrade_notes(state))
+    return without_postponed(task_plan, postponed).with_notes(map(str, downgrade_notes(state)))
 
 
 def repair_without_quorum(desired: DesiredState, state: ClusterState) -> Plan:

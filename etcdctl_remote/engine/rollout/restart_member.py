@@ -24,6 +24,7 @@ from ...plan.steps.node import RestartAsUser, RestartEtcd, StartEtcd, StopEtcd
 from ...plan.steps.start_copy import copy_for
 from ...remote.runners import Stoppable, Unit
 from ...values.codes import Coded
+from ...values.finding import Trait
 from . import membership
 
 HAND_OVER_DEADLINE = 15.0
@@ -117,7 +118,9 @@ def refuse_obstacles(
     reasons = {}
     for name in sorted(names):
         present = obstacles(state.hosts[name])
-        remaining = [obstacle for obstacle in present if not (rewritten and obstacle.fixed_by_deploy)]
+        remaining = [
+            obstacle for obstacle in present if not (rewritten and obstacle.has(Trait.MENDED_BY_DEPLOY))
+        ]
         if remaining:
             reasons[name] = "; ".join(map(str, remaining))
     if reasons:

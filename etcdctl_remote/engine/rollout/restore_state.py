@@ -37,6 +37,8 @@ from ...plan.steps.data import ASIDE
 from ...plan.steps.restore import IDENTITY
 from ...values import untrusted
 from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import Fix, by_hand, run, steps, when
 from ...values.quantities import age
 from ..session.session import Session
 from ..session.task_policy import TaskPolicy
@@ -275,25 +277,29 @@ def refuse_unfinished(cluster: ClusterSpec, note: RestoreNote | None) -> None:
         return
     message = Coded("restore-unfinished", f"{note} has not finished; nothing was changed")
     if not has_store(cluster):  # an attached cluster has no `deploy`
-        raise Refused(message, advice(note))
+        raise Refused(message, unfinished(note).advice)
     path = cluster.paths.restore_note
     raise Refused(
         message,
-        f"{advice(note)}. If `start` refuses and asks for `deploy`, first run `sudo mv {path} {path}.aside` "
+        f"{unfinished(note).advice}. If `start` refuses and asks for `deploy`, first run `sudo mv {path} {path}.aside` "
         "on every host. That keeps the current data, but `restore --undo` is then no longer possible",
     )
 
 
-def advice(note: RestoreNote) -> str:
+def unfinished(note: RestoreNote) -> Finding:
     """Name the commands that end an unfinished run; the first one loses no write."""
+    problem = f"{note} has not finished"
     if note.serving:
-        return "its data is in place. Run `start`, which does the remaining steps and keeps all writes"
+        fix = run("start").which("does the remaining steps and keeps all writes")
+        return Finding("restore-unfinished", problem, fix, details=("Its data is in place",))
     if note.task != "restore" and not note.is_undo:
-        return f"{advise_rerun(note)}. If the cluster is working, `start` also finishes it"
-    return (
-        "run `start` to end it and keep the current data (`start -n` shows which data that is). "
-        f"Or {advise_rerun(note)}"
-    )
+        fix = steps(
+            advise_rerun(note), when("if the cluster is working", run("start").which("also finishes it"))
+        )
+    else:
+        end = run("start").remark("to end it and keep the current data (`start -n` shows which data that is)")
+        fix = end.or_else(advise_rerun(note))
+    return Finding("restore-unfinished", problem, fix)
 
 
 def finishing_task(cluster: ClusterSpec, note: RestoreNote) -> str:
@@ -301,14 +307,15 @@ def finishing_task(cluster: ClusterSpec, note: RestoreNote) -> str:
     return "deploy" if note.done and allows(cluster, "deploy") else "start"
 
 
-def advise_rerun(note: RestoreNote) -> str:
-    undo = "`restore --undo`"
+def advise_rerun(note: RestoreNote) -> Fix:
+    undo = run("restore", undo=True)
     if note.is_undo:
-        return f"run {undo} to finish it"
+        return undo.remark("to finish it")
     if note.task == "restore":
-        return f"run the same restore command again to finish it, or {undo} to put the old data back"
-    node = f" --node {note.source}" if note.source not in ("", SALVAGED) else ""
-    return f"run `{note.task}{node}` to finish it"
+        return by_hand("run the same restore command again to finish it").or_else(
+            undo.remark("to put the old data back")
+        )
+    return run(note.task, node=note.source if note.source != SALVAGED else "").remark("to finish it")
 
 
 def mixed_cluster_ids(cluster: ClusterSpec, state: ClusterState) -> dict[str, int]:

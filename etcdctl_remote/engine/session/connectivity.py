@@ -2,19 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, field, replace
 
 from ...observed.connectivity import wording
-from ...observed.connectivity.cause import ConnectionCause
 from ...observed.connectivity.evidence import ConnectionEvidence
 from ...observed.connectivity.gather import gather
 from ...observed.connectivity.setup import Port, Subject
 from ...observed.connectivity.verdict import find_causes
-from ...observed.diagnosis.finding import Layer, StatusFinding
 from ...observed.diagnosis.remedies import OURS, Wording, wording_of
 from ...observed.state import ClusterState
-from ...values.codes import Coded
+from ...values.finding import Finding
 from .session import Session
 
 
@@ -23,30 +21,26 @@ class Connectivity:
     """What a test has seen, and the causes that it has found."""
 
     evidence: ConnectionEvidence = field(default_factory=lambda: ConnectionEvidence({}))
-    causes: tuple[ConnectionCause, ...] = ()
+    causes: tuple[Finding, ...] = ()
     wording: Wording = OURS  # how advice is phrased for this kind of installation; not the module
 
     @property
     def summary(self) -> str:
         return wording.summary(self.evidence)
 
-    def advice(self, causes: Collection[ConnectionCause] | None = None) -> tuple[Coded, ...]:
-        """Describe each of these causes once; by default, all causes."""
-        chosen = self.causes if causes is None else causes
-        return tuple(finding.advice for finding in self.findings(chosen, Layer.CONNECTION))
+    def findings(self, causes: Iterable[Finding]) -> list[Finding]:
+        """Describe each of these causes once, with all its nodes and its whole fix."""
+        return list(wording.findings(self.evidence, causes, self.wording))
 
-    def findings(self, causes: Collection[ConnectionCause], layer: Layer) -> list[StatusFinding]:
-        return list(wording.findings(self.evidence, causes, self.wording, layer))
-
-    def by_node(self, causes: Collection[ConnectionCause]) -> dict[str, str]:
+    def by_node(self, causes: Collection[Finding]) -> dict[str, str]:
         """Describe these causes, grouped by node."""
         nodes = sorted({cause.node for cause in causes})
         return {node: "; ".join(self._sentences(node, causes)) for node in nodes}
 
-    def _sentences(self, node: str, causes: Collection[ConnectionCause]) -> Iterator[str]:
+    def _sentences(self, node: str, causes: Collection[Finding]) -> Iterator[str]:
         for cause in causes:
             if cause.node == node:
-                yield wording.sentence(self.evidence, [cause], self.wording).removeprefix(f"{node}: ")
+                yield wording.merged(self.evidence, [cause], self.wording).sentence.removeprefix(f"{node}: ")
 
 
 def follow_connections(
@@ -70,5 +64,7 @@ def follow_connections(
             untested[name] = "no etcd with known settings runs there"
     evidence = gather(session.fleet, subjects, observer.outsiders(), sides)
     evidence = replace(evidence, untested=untested | dict(evidence.untested), revision_fell=revision_fell)
-    causes = (cause for cause in find_causes(evidence, explained) if cause.side in sides)
+    causes = (
+        cause for cause in find_causes(evidence, explained) if any(cause.has(side.trait) for side in sides)
+    )
     return Connectivity(evidence, tuple(causes), wording_of(session.cluster, state))

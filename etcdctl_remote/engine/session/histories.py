@@ -17,7 +17,8 @@ from ...desired.inventory.model import ClusterSpec
 from ...observed.diagnosis.other_clusters import own_cluster_ids, several_clusters
 from ...observed.host.change_record import Author, Entry
 from ...observed.state import ClusterState, Data, HostState
-from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import Fix, on_host, run, see, steps, when
 from ...values.quantities import join_words
 from .records import Records
 
@@ -46,14 +47,14 @@ class HistoryDoubt:
     """Why the members that answer may not be the cluster."""
 
     seen: str
-    fix: str
+    fix: Fix
     several_answer: bool
     """Whether more than one history answers. Otherwise only the older one does."""
     expulsion: Expulsion | None = None
 
     @property
-    def advice(self) -> Coded:
-        return Coded(CODE, f"{self.seen}: {self.fix}")
+    def finding(self) -> Finding:
+        return Finding(CODE, self.seen, self.fix)
 
 
 def find_doubt(cluster: ClusterSpec, records: Records, state: ClusterState) -> HistoryDoubt | None:
@@ -66,22 +67,20 @@ def find_doubt(cluster: ClusterSpec, records: Records, state: ClusterState) -> H
     if expulsion:
         return _doubt_of_expelled(cluster, expulsion, several_answer=several_answer)
     if several_answer:
-        fix = "`status` shows how to tell which one is in use, and how to end the other"
+        fix = see("status").which("shows how to tell which one is in use, and how to end the other")
         return HistoryDoubt(several_clusters(state), fix, several_answer=True)
     return None
 
 
 def _doubt_of_expelled(cluster: ClusterSpec, expulsion: Expulsion, *, several_answer: bool) -> HistoryDoubt:
-    fix = (
-        f"run `sudo systemctl disable --now etcd` on {join_words(expulsion.nodes)}, which keeps the data. If this "
-        f"inventory is older than that change, {FETCH}"
+    disable = on_host(join_words(expulsion.nodes), "sudo systemctl disable --now etcd").which(
+        "keeps the data"
     )
+    fix = steps(disable, when("if this inventory is older than that change", FETCH))
     if several_answer:
         return HistoryDoubt(f"two histories of {cluster.name} answer: {expulsion}", fix, True, expulsion)
-    fix += (
-        f". Only if the old history is the one in use, give up the new one with `replace-node --name "
-        f"{expulsion.successor}`"
-    )
+    give_up = run("replace-node", name=expulsion.successor).remark("to give up the new one")
+    fix = steps(fix, when("only if the old history is the one in use", give_up))
     return HistoryDoubt(f"an old history of {cluster.name} answers: {expulsion}", fix, False, expulsion)
 
 

@@ -41,6 +41,8 @@ from ...remote.fleet import Fleet
 from ...remote.host import Host
 from ...remote.runners import OUR_UNIT, Runner
 from ...values import untrusted
+from ...values.finding import Finding
+from ...values.fix import by_hand
 from .contact import Contact
 from .local_certificates import LocalCertificates
 from .ownership import with_lost_markers
@@ -129,7 +131,11 @@ class Observer:
         reasons = {name: message_without_host(name, problem) for name, problem in silent.items()}
         not_ours = frozenset(name for name, error in self.unreachable.items() if isinstance(error, NotOurs))
         with_hints = (NotOurs, LoginFailed, HostKeyRefused)
-        fixes = {name: problem.hint for name, problem in silent.items() if isinstance(problem, with_hints)}
+        fixes = {
+            name: Finding(problem.code, reasons[name], by_hand(problem.hint))
+            for name, problem in silent.items()
+            if isinstance(problem, with_hints)
+        }
         return ClusterState(hosts, reasons, began, fixes, not_ours)
 
     @property

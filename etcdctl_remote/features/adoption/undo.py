@@ -154,7 +154,7 @@ def _describe_change(cluster: ClusterSpec, host: HostState, files: OldFiles) -> 
     if any(path in host.paths for path in schedule.UNITS if "etcdctl-remote" in file_text(host, path)):
         return "takes scheduled backups with our files: run `backup.schedule --remove` first"
     if host.unlinked_log:
-        return hidden_data(host)
+        return str(hidden_data(host) or "")
     if host.installed and host.installed.wal and not log_linked(host, host.installed.paths):
         wal_dir = host.installed.paths.wal_dir
         return f"the old unit would not find the log, which is in {wal_dir} since a restore or replacement"

@@ -7,11 +7,10 @@ from dataclasses import replace
 from itertools import zip_longest
 
 from ...observed.connectivity.setup import Url, urls_in
-from ...values.codes import Coded
 from .client_port import Api
 from .files import ApplicationFiles
 from .programs import API_SERVER, FoundProgram
-from .settings import BadSettings, ClientFault, EtcdSettings, NotJudged, Setting
+from .settings import BadSettings, EtcdSettings, NotJudged, Setting, client_fault
 
 _SERVERS = "--etcd-servers"
 _OVERRIDES = "--etcd-servers-overrides"
@@ -23,18 +22,18 @@ def read(files: ApplicationFiles) -> list[EtcdSettings]:
     ca, certificate, key = (_setting(program, f"--etcd-{name}file") for name in ("ca", "cert", "key"))
     servers = _setting(program, _SERVERS)
     if program.syntax_error:
-        problem = Coded(
-            "client-settings", f"kubelet cannot start {API_SERVER}: its manifest is no valid YAML"
-        )
+        problem = f"kubelet cannot start {API_SERVER}: its manifest is no valid YAML"
         place = Setting("its manifest", program.syntax_error)
-        raise BadSettings(ClientFault(problem, "correct the file at that line, or just above it", place))
+        raise BadSettings(
+            client_fault("client-settings", problem, "correct the file at that line, or just above it", place)
+        )
     has_settings = servers.value or ca.value or certificate.value
     if not has_settings and program.is_cleanly_stopped:
         raise NotJudged("it is stopped, and has no settings")
     if bool(certificate.value) != bool(key.value):
         unset = key if certificate.value else certificate
-        problem = Coded("client-settings", f"{API_SERVER} has only one of {certificate.name} and {key.name}")
-        raise BadSettings(ClientFault(problem, f"set {unset.name}", unset))
+        problem = f"{API_SERVER} has only one of {certificate.name} and {key.name}"
+        raise BadSettings(client_fault("client-settings", problem, f"set {unset.name}", unset))
     has_tls_files = bool(ca.value or certificate.value)
 
     def settings(endpoints: Setting, entries: Sequence[str]) -> EtcdSettings:
@@ -88,7 +87,7 @@ def _urls(endpoints: Setting, entries: Sequence[str], *, has_tls_files: bool) ->
     scheme = first_entry.partition("://")[0] if "://" in first_entry else default_scheme
     urls = urls_in(*(f"{scheme}://{entry.rpartition('://')[2]}" for entry in entries))
     if not urls:
-        problem = Coded("client-settings", f"{API_SERVER} has no valid endpoint of etcd")
+        problem = f"{API_SERVER} has no valid endpoint of etcd"
         fix = "write URLs such as https://HOST:PORT, with commas between them"
-        raise BadSettings(ClientFault(problem, fix, replace(endpoints, value="")))
+        raise BadSettings(client_fault("client-settings", problem, fix, replace(endpoints, value="")))
     return urls

@@ -6,12 +6,13 @@ import re
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from ...observed.basis import Basis
 from ...observed.connectivity.setup import Url
 from ...observed.diagnosis import journal_lines
 from ...remote.runners import Unit
 from ...values import untrusted
-from ...values.codes import Coded
+from ...values.basis import Basis
+from ...values.finding import Finding
+from ...values.fix import on_host
 from ...values.quantities import seconds
 from . import api_server, patroni
 from .client_port import ApiState
@@ -19,7 +20,7 @@ from .endpoints import ApplicationHost, ClientEndpoint, EndpointTrial
 from .files import ApplicationFiles
 from .programs import API_SERVER, PATRONI, FoundProgram
 from .rules import ApplicationAccess, ReachedMember
-from .settings import BadSettings, ClientFault, EtcdSettings, NotJudged, Setting
+from .settings import BadSettings, EtcdSettings, NotJudged, Setting, client_fault
 from .tls_files import ClientTlsFiles, read_tls_files
 
 _READERS = {PATRONI: (patroni.NAME, patroni.read), API_SERVER: (API_SERVER, api_server.read)}
@@ -34,7 +35,7 @@ class ApplicationResult:
     name: str
     origin: str
     is_running: bool
-    faults: Sequence[tuple[Url | None, ClientFault]] = ()
+    faults: Sequence[tuple[Url | None, Finding]] = ()
     usable: Sequence[str] = ()
     """The members at which nothing is wrong."""
     fails: bool = False
@@ -97,7 +98,7 @@ class _Check:
             untried=list(self._list_untried(usable, tls)),
         )
 
-    def _first_fault(self, trial: EndpointTrial, tls: ClientTlsFiles) -> ClientFault | None:
+    def _first_fault(self, trial: EndpointTrial, tls: ClientTlsFiles) -> Finding | None:
         url = trial.endpoint.url
         if variable := self.settings.proxy_variable_for(url):
             return self._through_proxy(variable)
@@ -108,11 +109,11 @@ class _Check:
         reached = ReachedMember(self.host, url, trial.member, trial.port)
         return ApplicationAccess(self.settings, tls, reached, self.users).first_fault()
 
-    def _through_proxy(self, variable: str) -> ClientFault:
+    def _through_proxy(self, variable: str) -> Finding:
         problem = f"{self.settings.application} sends its connections to etcd to a proxy, which was not tried"
         fix = f"unless that is meant, remove {variable}, or add etcd's addresses to NO_PROXY"
         setting = Setting(variable, self.files.program.place_of(variable))
-        return ClientFault(Coded("foreign-endpoint", problem), fix, setting, Basis.INFERRED)
+        return client_fault("foreign-endpoint", problem, fix, setting, Basis.INFERRED)
 
     def _list_untried(self, usable: Sequence[EndpointTrial], tls: ClientTlsFiles) -> Iterator[str]:
         """Name what the test did not cover at the endpoints without a fault."""
@@ -140,14 +141,14 @@ class _Check:
 
 def own_complaints(
     host: ApplicationHost, name: str, program: FoundProgram, urls: Collection[Url]
-) -> Iterator[ClientFault]:
+) -> Iterator[Finding]:
     """Report a failed unit, and the last error that names one of `urls`. Other lines may quote passwords, and stay out."""
     if not untrusted.SERVICE.fullmatch(program.origin):  # a pod or a bare process has no unit
         return
-    fix = f"on that host, see `sudo journalctl -u {program.origin} -n 50`"
+    fix = on_host(host.name, f"sudo journalctl -u {program.origin} -n 50", "see")
     if program.has_failed:
-        problem = Coded("client-failing", f"{program.origin} has failed, although its settings for etcd fit")
-        yield ClientFault(problem, fix, basis=Basis.INFERRED)
+        problem = f"{program.origin} has failed, although its settings for etcd fit"
+        yield client_fault("client-failing", problem, fix, basis=Basis.INFERRED)
     endpoints = [str(url).partition("//")[2] for url in urls]  # HOST:PORT
     entries = Unit(program.origin).log(host.host, LOG_LINES, since=LOG_SECONDS)
     log = list(filter(None, map(journal_lines.parse, entries)))
@@ -160,5 +161,5 @@ def own_complaints(
     )
     if last := next(errors, None):
         ago = seconds(max(host.now.timestamp() - last.at, 0.0))
-        problem = Coded("client-failing", f'{name} logged {ago} ago: "{untrusted.quotable(last.text, 400)}"')
-        yield ClientFault(problem, fix, basis=Basis.INFERRED)
+        problem = f'{name} logged {ago} ago: "{untrusted.quotable(last.text, 400)}"'
+        yield client_fault("client-failing", problem, fix, basis=Basis.INFERRED)

@@ -12,13 +12,13 @@ from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.session.session import Session
 from ...errors import message_without_host
 from ...local.background import start_in_background
-from ...observed.basis import Basis
-from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings
-from ...observed.host.findings import Finding, Grade
+from ...observed.host.findings import CheckResult, Grade
 from ...observed.state import ClusterState
 from ...remote.fleet import Fleet
 from ...remote.host import Host
-from ...values.codes import Coded
+from ...values.basis import Basis
+from ...values.finding import Finding, Layer
+from ...values.fix import by_hand, see
 from ...values.quantities import join_words
 from ..patroni import patroni as patroni_versions
 from ..status.rejected_clients import describe_rejected, still_rejected
@@ -54,7 +54,7 @@ def check_from(session: Session, target: SshTarget) -> HostReport:
         return replace(report, findings=(*report.findings, *warnings))
 
 
-def _quorum_findings(cluster: ClusterSpec, state: ClusterState) -> list[StatusFinding]:
+def _quorum_findings(cluster: ClusterSpec, state: ClusterState) -> list[Finding]:
     """Report a lost quorum or an alarm. `check_host` misses both, because such a member still answers its probes."""
     if state.has_quorum and not any(endpoint.errors for endpoint in state.endpoints.values()):
         return []
@@ -62,15 +62,21 @@ def _quorum_findings(cluster: ClusterSpec, state: ClusterState) -> list[StatusFi
         state.unreachable or state.denied or any(host.may_be_serving for host in state.hosts.values())
     )
     if all_were_asked and not state.has_quorum:
-        down = Coded("no-quorum", f"{cluster.name} has no quorum, so no client can write")
-        return seen_findings(Layer.CONNECTION, [down.with_fix("see `status`", ": ")])
-    doubt = Coded("unhealthy", f"{cluster.name} may take no writes from any client")
-    return seen_findings(Layer.WARNING, [doubt.with_fix("see `status`", ": ")])
+        problem = f"{cluster.name} has no quorum, so no client can write"
+        return [Finding("no-quorum", problem, see("status"), layer=Layer.CONNECTION)]
+    return [
+        Finding(
+            "unhealthy",
+            f"{cluster.name} may take no writes from any client",
+            see("status"),
+            layer=Layer.WARNING,
+        )
+    ]
 
 
 def _rejection_warnings(
     rejected: Sequence[RejectedClient], state: ClusterState, report: HostReport
-) -> list[StatusFinding]:
+) -> list[Finding]:
     """Report the clients on the tested host that etcd has rejected. These are warnings: the client may be another program.
 
     If an application's settings are right, they may just have been corrected, so only a very recent rejection counts.
@@ -78,10 +84,11 @@ def _rejection_warnings(
     from_there = [client for client in rejected if client.last.address in report.addresses]
     if any(result.usable for result in report.applications):
         from_there = [client for client in from_there if _age(client, state) <= JUST_NOW]
-    shown = from_there[:SHOWN]
     fallback = "see the logs of the programs on that host"
-    advice = (describe_rejected(client, state).with_fix(client.known_fix or fallback) for client in shown)
-    return seen_findings(Layer.WARNING, advice)
+    return [
+        describe_rejected(client, state, by_hand(client.known_fix or fallback))
+        for client in from_there[:SHOWN]
+    ]
 
 
 def _age(client: RejectedClient, state: ClusterState) -> float:
@@ -102,7 +109,7 @@ def _login_for(cluster: ClusterSpec, target: SshTarget) -> NodeSpec:
 
 def _patroni_warnings(
     cluster: ClusterSpec, members: Sequence[MemberDemands], host: Host, report: HostReport
-) -> Iterator[StatusFinding]:
+) -> Iterator[Finding]:
     """Warn of a Patroni that is known to fail with this etcd's auth. Without --from, `check` warns of that elsewhere."""
     has_patroni = any(result.name == patroni.NAME and result.usable for result in report.applications)
     has_auth = any(member.needs_login for member in members)
@@ -110,11 +117,13 @@ def _patroni_warnings(
         for why in patroni_versions.failures(
             version, cluster.version, debians=cluster.release.from_distribution
         ):
-            advice = Coded("locks-out", f"{host.name}: Patroni {version} {why}")
-            yield StatusFinding(advice, Layer.WARNING, Basis.INFERRED, (host.name,))
+            warning = Finding(
+                "locks-out", f"Patroni {version} {why}", basis=Basis.INFERRED, layer=Layer.WARNING
+            )
+            yield warning.of(host.name, ": ")
 
 
-def check_clients(session: Session) -> tuple[list[Finding], ClientNeeds | None]:
+def check_clients(session: Session) -> tuple[list[CheckResult], ClientNeeds | None]:
     """After the other checks: ask a running cluster what clients need, and test from the inventory's clients."""
     state = session.observer.last_seen
     if not any(host.unit.running and host.installed for host in state.hosts.values()):
@@ -124,16 +133,18 @@ def check_clients(session: Session) -> tuple[list[Finding], ClientNeeds | None]:
     return [*gateway_warnings(members), *(_from_clients(session, members) if needs else ())], needs
 
 
-def _from_clients(session: Session, members: Sequence[MemberDemands]) -> Iterator[Finding]:
+def _from_clients(session: Session, members: Sequence[MemberDemands]) -> Iterator[CheckResult]:
     """Test from each client's host. Unreachable hosts are skipped, because an earlier check has reported them."""
     fleet, _ = session.client_hosts()
     reports, problems = fleet.ask_all(
         lambda host: check_host(session, members, host), "test from the clients' hosts"
     )
     for name, problem in problems.items():
-        yield Finding(name, "application", Grade.WARN, f"not tried: {message_without_host(name, problem)}")
+        yield CheckResult(
+            name, "application", Grade.WARN, f"not tried: {message_without_host(name, problem)}"
+        )
     for name, report in reports.items():
         for finding in report.findings:
-            yield Finding(name, "application", Grade.WARN, finding.sentence.removeprefix(f"{name}: "))
+            yield CheckResult(name, "application", Grade.WARN, finding.sentence.removeprefix(f"{name}: "))
         if not report.findings:
-            yield Finding(name, "application", Grade.PASS, f"it reaches {join_words(report.reached)}")
+            yield CheckResult(name, "application", Grade.PASS, f"it reaches {join_words(report.reached)}")

@@ -7,17 +7,17 @@ from dataclasses import dataclass, replace
 
 from ...engine.session.session import Session, ask_first_member
 from ...observed.connectivity.setup import Url, public
-from ...observed.diagnosis.finding import Clue, Layer, StatusFinding
 from ...observed.member.auth import user_names
 from ...remote.host import Host
 from ...remote.sudo_log import read_recording
+from ...values.finding import Clue, Finding, Layer
+from ...values.fix import Fix
 from ...values.quantities import join_words
 from .application import ApplicationResult, check_application
 from .endpoints import ApplicationHost, EndpointTrial
 from .members import MemberDemands
 from .programs import FoundProgram, find_programs, in_use
 from .rules import ReachedMember
-from .settings import ClientFault
 
 
 @dataclass(frozen=True)
@@ -27,7 +27,7 @@ class HostReport:
     reached: Mapping[str, Url]
     """By node, the advertised URL that works from this host."""
     applications: Sequence[ApplicationResult]
-    findings: Sequence[StatusFinding]
+    findings: Sequence[Finding]
     """A failure has `Layer.CONNECTION`. Every other finding is a warning."""
     untried: Sequence[str]  # phrases that name what the test could not cover
 
@@ -62,7 +62,7 @@ def check_host(session: Session, members: Sequence[MemberDemands], ssh_host: Hos
     return HostReport(host.name, addresses, reached, results, findings, list(dict.fromkeys(untried)))
 
 
-def _fault_for_any_client(host: ApplicationHost, trial: EndpointTrial) -> ClientFault | None:
+def _fault_for_any_client(host: ApplicationHost, trial: EndpointTrial) -> Finding | None:
     if trial.member is None:
         return trial.fault
     return next(ReachedMember(host, trial.endpoint.url, trial.member, trial.port).server_faults(), None)
@@ -82,33 +82,34 @@ def _find_programs(host: Host) -> tuple[list[FoundProgram], list[str]]:
     return programs, [f"{program.origin}, because another {program.name} is in use" for program in unused]
 
 
-def _application_findings(host: str, result: ApplicationResult) -> Iterator[StatusFinding]:
+def _application_findings(host: str, result: ApplicationResult) -> Iterator[Finding]:
     """Turn an application's faults into findings, with advice to restart it only if that is needed.
 
     A restart of Patroni stops PostgreSQL, and a running program may still work with what it has loaded before.
     """
     restart = f"restart {result.name}{' unless it still works' if result.is_running else ''}"
 
-    def with_restart(fault: ClientFault) -> ClientFault:
-        return replace(fault, fix=f"{fault.fix}, and {restart}") if result.fails and fault.setting else fault
+    def with_restart(fault: Finding) -> Finding:
+        return (
+            replace(fault, fix=fault.fix.also(restart)) if result.fails and fault.evidence else fault
+        )  # it is about a setting
 
     return _findings(host, [(url, with_restart(fault)) for url, fault in result.faults], fails=result.fails)
 
 
-def _findings(
-    host: str, faults: Iterable[tuple[Url | None, ClientFault]], *, fails: bool
-) -> Iterator[StatusFinding]:
+def _findings(host: str, faults: Iterable[tuple[Url | None, Finding]], *, fails: bool) -> Iterator[Finding]:
     """Say each problem once, with all its endpoints and fixes."""
-    by_problem: dict[str, list[tuple[Url | None, ClientFault]]] = {}
+    by_problem: dict[str, list[tuple[Url | None, Finding]]] = {}
     for url, fault in faults:
         by_problem.setdefault(fault.problem, []).append((url, fault))
     for group in by_problem.values():
         _, first = group[0]
-        steps = dict.fromkeys(fault.fix for _, fault in group)
-        fix = ". ".join(filter(None, (*steps, first.afterwards)))
-        advice = first.problem.with_text(f"{host}: {first.problem}").with_fix(fix)
-        clues = [Clue("setting", str(first.setting))] if first.setting else []
-        if urls := [url for url, _ in group if url]:
-            clues.append(Clue("at", join_words(urls)))
-        layer = Layer.CONNECTION if fails and first.basis.is_decisive else Layer.WARNING
-        yield StatusFinding(advice, layer, first.basis, (host,), tuple(clues))
+        # Of equal steps the last stays, so that a closing step follows the commands for all endpoints.
+        backwards = dict.fromkeys(step for _, fault in reversed(group) for step in reversed(fault.fix.steps))
+        urls = join_words(url for url, _ in group if url)
+        yield replace(
+            first.of(host, ": "),
+            fix=Fix(tuple(reversed(backwards))),
+            layer=Layer.CONNECTION if fails and first.basis.is_decisive else Layer.WARNING,
+            evidence=(*first.evidence, Clue("at", urls)) if urls else first.evidence,
+        )

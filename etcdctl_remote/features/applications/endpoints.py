@@ -7,7 +7,6 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
 from ... import scripts
-from ...observed.basis import Basis
 from ...observed.connectivity import firewall, host_facts, routes
 from ...observed.connectivity.as_etcd import opens_for_etcd
 from ...observed.connectivity.attempt import BLOCKED, Destination, Reach
@@ -21,11 +20,13 @@ from ...remote.fleet import Fleet
 from ...remote.host import Command, Host
 from ...remote.runners import MissingRunner
 from ...values import untrusted
-from ...values.codes import Coded
+from ...values.basis import Basis
+from ...values.finding import Finding
+from ...values.fix import by_hand, on_host, run, see, steps
 from ...values.quantities import join_words
 from .client_port import ClientPort, PortClient
 from .members import MemberDemands
-from .settings import ClientFault, Setting
+from .settings import Setting, client_fault
 
 
 @dataclass(frozen=True)
@@ -46,7 +47,7 @@ class EndpointTrial:
     endpoint: ClientEndpoint
     member: MemberDemands | None = None
     port: ClientPort = field(default_factory=ClientPort)
-    fault: ClientFault | None = None
+    fault: Finding | None = None
 
 
 @dataclass(frozen=True)
@@ -121,14 +122,14 @@ class ApplicationHost:
             return next((member for member in self.members if own and member.host.addresses == own), None)
         return next((member for member in self.members if route.address in member.addresses), None)
 
-    def _dead_end(self, endpoint: ClientEndpoint, choices: Sequence[IpRoute]) -> ClientFault:
+    def _dead_end(self, endpoint: ClientEndpoint, choices: Sequence[IpRoute]) -> Finding:
         """Explain a URL that leads to no member."""
         url = endpoint.url
         if not choices and self._resolves_slowly(url.host):
-            problem = Coded(
-                "client-endpoint", f"the name {url.host} resolves only after seconds, so it was not tried"
+            problem = f"the name {url.host} resolves only after seconds, so it was not tried"
+            return client_fault(
+                "client-endpoint", problem, "check the name servers in /etc/resolv.conf", basis=Basis.INFERRED
             )
-            return ClientFault(problem, "check the name servers in /etc/resolv.conf", basis=Basis.INFERRED)
         if not choices:
             return _wrong_url(
                 endpoint, f"the name {url.host} does not resolve", "add the name to DNS or /etc/hosts"
@@ -180,7 +181,7 @@ class _NetworkPath:
             return EndpointTrial(self.endpoint, fault=self._silence_fault())
         return EndpointTrial(self.endpoint, self.member, port)
 
-    def _other_port(self) -> ClientFault | None:
+    def _other_port(self) -> Finding | None:
         member = self.member
         number = self.url.port
         ports = sorted({url.port for url in (*member.listening, *member.advertised)})
@@ -196,9 +197,9 @@ class _NetworkPath:
             )
         return _not_a_member(self.source, self.endpoint)
 
-    def _stopped_fault(self) -> ClientFault | None:
-        problem = Coded("client-endpoint", f"etcd does not run on {self.member.node}")
-        return ClientFault(problem, "see `status`") if self.member.is_down else None
+    def _stopped_fault(self) -> Finding | None:
+        problem = f"etcd does not run on {self.member.node}"
+        return client_fault("client-endpoint", problem, see("status")) if self.member.is_down else None
 
     @property
     def _listening_there(self) -> list[Url]:
@@ -216,27 +217,23 @@ class _NetworkPath:
             )
         ]
 
-    def _other_scheme(self) -> ClientFault | None:
+    def _other_scheme(self) -> Finding | None:
         schemes = {url.scheme for url in self._listening_there}
         if not schemes or self.url.scheme in schemes:
             return None
         problem = f"etcd serves {min(schemes)} on port {self.url.port}, and not {self.url.scheme}"
         if self.endpoint.scheme is None:
             return _wrong_url(self.endpoint, problem)
-        return ClientFault(
-            Coded("client-endpoint", problem), f"use {min(schemes)} there", self.endpoint.scheme
-        )
+        return client_fault("client-endpoint", problem, f"use {min(schemes)} there", self.endpoint.scheme)
 
-    def _no_route(self) -> ClientFault | None:
+    def _no_route(self) -> Finding | None:
         if self.route.exists:
             return None
         address = self.route.address
-        problem = Coded(
-            "client-endpoint", f"there is no route to {address}, the address of {self.member.node}"
-        )
-        return ClientFault(problem, f'see "ip route get {address}" there, and add one')
+        problem = f"there is no route to {address}, the address of {self.member.node}"
+        return client_fault("client-endpoint", problem, f'see "ip route get {address}" there, and add one')
 
-    def _blocked_fault(self, outcome: Reach) -> ClientFault:
+    def _blocked_fault(self, outcome: Reach) -> Finding:
         member = self.member
         number = self.url.port
         address = self.route.address
@@ -248,10 +245,10 @@ class _NetworkPath:
                 self.endpoint, problem, f"add that URL to {member.setup.place(Port.CLIENT.listen)}"
             )
         how = f" ({outcome})" if outcome in BLOCKED else ""
-        problem = Coded("client-port-closed", f"no connection to port {number} comes about{how}")
+        problem = f"no connection to port {number} comes about{how}"
         return self._blame_firewall(problem)
 
-    def _blame_firewall(self, problem: Coded) -> ClientFault:
+    def _blame_firewall(self, problem: str) -> Finding:
         source = self.source
         node = self.member.node
         hosts = {**source.nodes.hosts, source.name: source.host}
@@ -259,24 +256,19 @@ class _NetworkPath:
         address = str(self.route.source or min(source.facts.addresses, key=str, default=""))
         near = firewall.HostRules(source.name, address, rules.get(source.name, firewall.Rules()))
         far = firewall.HostRules(node, str(self.route.address), rules.get(node, firewall.Rules()))
-        commands = [
-            f"on {name}, run `{command}`"
-            for name, command in firewall.opening_commands(near, far, self.url.port)
-        ]
-        if commands:
-            return ClientFault(
-                problem, ". ".join(commands), basis=Basis.SEEN, afterwards=firewall.SAVE_RULES_ADVICE
-            )
+        commands = [on_host(name, line) for name, line in firewall.opening_commands(near, far, self.url.port)]
         fix = firewall.advise_without_rule(node, far.rules.services, [address], self.url.port)
-        return ClientFault(problem, fix, basis=Basis.SEEN)
+        if commands:
+            fix = steps(*commands, firewall.SAVE_RULES_ADVICE)
+        return client_fault("client-port-closed", problem, fix, basis=Basis.SEEN)
 
-    def _silence_fault(self) -> ClientFault:
+    def _silence_fault(self) -> Finding:
         node = self.member.node
-        problem = Coded("client-endpoint", f"{node} takes the connection, but no answer arrives")
+        problem = f"{node} takes the connection, but no answer arrives"
         fix = (  # with `url`, the member has answered on its own host, so the network is at fault
-            "compare the MTU of the hosts and of the way between them" if self.member.url else "see `status`"
+            "compare the MTU of the hosts and of the way between them" if self.member.url else see("status")
         )
-        return ClientFault(problem, fix, basis=Basis.SEEN)
+        return client_fault("client-endpoint", problem, fix, basis=Basis.SEEN)
 
 
 def _stays_on_host(address: Address) -> bool:
@@ -287,27 +279,26 @@ def _nothing_listens(host: HostFacts, port: int) -> bool:
     return host.listeners is not None and all(listener.port != port for listener in host.listeners)
 
 
-def _wrong_url(endpoint: ClientEndpoint, problem: str, other_fix: str = "") -> ClientFault:
+def _wrong_url(endpoint: ClientEndpoint, problem: str, other_fix: str = "") -> Finding:
     """Blame the source of the URL: the application's setting, or the member that advertises it."""
-    fix = "correct that setting"
+    fix = by_hand("correct that setting")
     if member := endpoint.advertiser:
         problem = f"{member.node} advertises {endpoint.url} to its clients, but {problem}"
         runner = member.setup.runner
-        restart = "run `restart`"
+        restart = run("restart")
         if isinstance(runner, MissingRunner):
-            restart = f"restart etcd yourself, with its data in {runner.data}"
-        fix = f"on {member.node}, correct {member.setup.place(Port.CLIENT.advertise)}, and {restart}"
+            restart = by_hand(f"restart etcd yourself, with its data in {runner.data}")
+        fix = by_hand(f"on {member.node}, correct {member.setup.place(Port.CLIENT.advertise)}").also(restart)
         if member.setup.from_inventory:
-            fix = f"correct `nodes.{member.node}` in the inventory, and run `deploy`"
-    fixes = ", or ".join(filter(None, (fix, other_fix)))
-    return ClientFault(Coded("client-endpoint", problem), fixes, endpoint.setting)
-
-
-def _not_a_member(source: ApplicationHost, endpoint: ClientEndpoint) -> ClientFault:
-    """Report an endpoint that is no member. It may be a proxy or another cluster, so the fault is only inferred."""
-    problem = Coded(
-        "foreign-endpoint", f"an endpoint leads to no member of {source.cluster}, so it was not tried"
+            fix = by_hand(f"correct `nodes.{member.node}` in the inventory").also(run("deploy"))
+    return client_fault(
+        "client-endpoint", problem, fix.or_else(other_fix) if other_fix else fix, endpoint.setting
     )
+
+
+def _not_a_member(source: ApplicationHost, endpoint: ClientEndpoint) -> Finding:
+    """Report an endpoint that is no member. It may be a proxy or another cluster, so the fault is only inferred."""
+    problem = f"an endpoint leads to no member of {source.cluster}, so it was not tried"
     members = ",".join(str(entry.url) for entry in source.advertised())
     fix = f"change nothing if it is a proxy or another cluster. The members advertise {members}"
-    return ClientFault(problem, fix, endpoint.setting, Basis.INFERRED)
+    return client_fault("foreign-endpoint", problem, fix, endpoint.setting, Basis.INFERRED)

@@ -12,15 +12,15 @@ from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 from cryptography.hazmat.primitives.serialization import load_pem_public_key
 
 from ... import scripts
-from ...observed.basis import Basis
 from ...observed.certificates.pem_files import CertificateFile, read_certificate_file
 from ...observed.host.answer import read_encoded_values
 from ...observed.host.owners_files import read_files
 from ...remote.host import Command, Host
 from ...values import untrusted
-from ...values.codes import Coded
+from ...values.basis import Basis
+from ...values.finding import Finding
 from .programs import FoundProgram
-from .settings import ClientFault, Setting
+from .settings import Setting, client_fault
 
 
 class PathKind(StrEnum):
@@ -83,7 +83,7 @@ class ApplicationFiles:
         contents = read_files(self.host, self.program.reader, "whole", list(on_host.values()), secret=True)
         return {path: contents[host_path] for path, host_path in on_host.items() if host_path in contents}
 
-    def access_fault(self, name: str, setting: Setting, file: ApplicationFile) -> ClientFault | None:
+    def access_fault(self, name: str, setting: Setting, file: ApplicationFile) -> Finding | None:
         """Say why the application called `name` cannot read a file."""
         path = printable_path(setting.value)
         reasons = {
@@ -102,11 +102,11 @@ class ApplicationFiles:
         if file.state not in reasons:
             return None
         reason, fix = reasons[file.state]
-        problem = Coded("client-file", f"{name} cannot read {path}: {reason}")
+        problem = f"{name} cannot read {path}: {reason}"
         if self.program.view.is_exact or file.state is PathKind.UNMOUNTED:
-            return ClientFault(problem, fix, setting)
+            return client_fault("client-file", problem, fix, setting)
         doubt = f"{name} may see other files, or have other rights. Only if its log agrees, {fix}"
-        return ClientFault(problem, doubt, setting, Basis.INFERRED)
+        return client_fault("client-file", problem, doubt, setting, Basis.INFERRED)
 
     def _on_host(self, paths: Sequence[str]) -> dict[str, str]:
         translated = {path: self.program.view.on_host(path) for path in paths if _is_path(path)}

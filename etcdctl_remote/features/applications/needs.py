@@ -10,7 +10,8 @@ from ...engine.installation.choice import installation_of
 from ...engine.session.session import Session
 from ...errors import Problem
 from ...observed.certificates.verification import usable_as
-from ...observed.host.findings import Finding, Grade
+from ...observed.host.findings import CheckResult, Grade
+from ...values.fix import Fix, by_hand, run, see
 from .client_port import Api, ApiState
 from .members import MemberDemands
 
@@ -38,27 +39,30 @@ def client_needs(session: Session, members: Sequence[MemberDemands]) -> ClientNe
     return ClientNeeds(reached, endpoints, etcdctl)
 
 
-def gateway_warnings(members: Sequence[MemberDemands]) -> Iterator[Finding]:
+def gateway_warnings(members: Sequence[MemberDemands]) -> Iterator[CheckResult]:
     for member in members:
         answer = member.port.answer(Api.GATEWAY)
         if answer.state in (ApiState.OFF, ApiState.FAILS):
             error = f" ({answer.error})" if answer.error else ""
             problem = f"its JSON gateway {answer.state}{error}. {GATEWAY_USERS}"
-            yield Finding(member.node, "gateway", Grade.WARN, f"{problem}: {advise_gateway(member)}")
+            yield CheckResult(member.node, "gateway", Grade.WARN, f"{problem}: {advise_gateway(member)}")
 
 
-def advise_gateway(member: MemberDemands) -> str:
+def advise_gateway(member: MemberDemands) -> Fix:
     """Say how to make a member's gateway work. The gateway connects to its member with the server's certificate."""
     setup = member.setup
     if http_urls := setup.urls("listen-client-http-urls"):
-        return f"etcd serves it only at {http_urls[0]}, so give them that URL, and Patroni also use_proxies: true"
+        return by_hand(
+            f"etcd serves it only at {http_urls[0]}, so give them that URL, and Patroni also use_proxies: true"
+        )
     if member.port.answer(Api.GATEWAY).state is ApiState.OFF:
         if setup.from_inventory:
-            return "set `settings: {enable-grpc-gateway: true}` in the inventory, and run `deploy`"
-        return f"set {setup.place('enable-grpc-gateway')} to true, and run `restart`"
+            return by_hand("set `settings: {enable-grpc-gateway: true}` in the inventory").also(run("deploy"))
+        return by_hand(f"set {setup.place('enable-grpc-gateway')} to true").also(run("restart"))
     chain = member.port.greeting.chain
     if not (chain and member.needs_certificate):
-        return f"`logs --node {member.node} --level warn` shows why it fails"
+        return see("logs", node=member.node, level="warn").which("shows why it fails")
+    uses = f"it connects to etcd with {setup.file('cert-file')}"
     if not usable_as(chain[0], "client"):
-        return f"it connects to etcd with {setup.file('cert-file')}, so issue that again with the usage clientAuth too"
-    return f"it connects to etcd with {setup.file('cert-file')}, which etcd must accept from a client"
+        return by_hand(f"{uses}, so issue that again with the usage clientAuth too")
+    return by_hand(f"{uses}, which etcd must accept from a client")

@@ -17,11 +17,11 @@ import yaml
 from ...desired.inventory.model import url as spelled_url
 from ...desired.inventory.yaml_edits import find_entry
 from ...observed.connectivity.setup import Url, urls_in
-from ...values.codes import Coded
+from ...values.finding import Finding
 from .client_port import Api
 from .files import ApplicationFile, ApplicationFiles, PathKind, printable_path
 from .programs import FoundProgram
-from .settings import BadSettings, ClientFault, EtcdSettings, NotJudged, Setting
+from .settings import BadSettings, EtcdSettings, NotJudged, Setting, client_fault
 
 NAME = "Patroni"
 _STORES = ("consul", "etcd", "etcd3", "exhibitor", "kubernetes", "raft", "zookeeper")
@@ -86,18 +86,17 @@ def read(files: ApplicationFiles) -> list[EtcdSettings]:
     if file.state is PathKind.MISSING and program.is_cleanly_stopped:
         raise NotJudged("it is stopped, and has no settings")
     unreadable = next(filter(None, faults.values()), None)
-    problem = Coded(
-        "client-settings", f"{NAME} has no section etcd3: in {printable_path(path) or 'its variables'}"
-    )
+    problem = f"{NAME} has no section etcd3: in {printable_path(path) or 'its variables'}"
     raise BadSettings(
-        unreadable or ClientFault(problem, "add it, or correct its name and indentation", argument)
+        unreadable
+        or client_fault("client-settings", problem, "add it, or correct its name and indentation", argument)
     )
 
 
-def _no_section_in_variable(program: FoundProgram) -> ClientFault:
+def _no_section_in_variable(program: FoundProgram) -> Finding:
     problem = f"{NAME} has no section etcd3: in {_WHOLE_YAML_VARIABLE}, and ignores PATRONI_ETCD3_… while that is set"
     setting = Setting(_WHOLE_YAML_VARIABLE, program.place_of(_WHOLE_YAML_VARIABLE))
-    return ClientFault(Coded("client-settings", problem), "add the section there", setting)
+    return client_fault("client-settings", problem, "add the section there", setting)
 
 
 def _candidates(files: ApplicationFiles, path: str, file: ApplicationFile) -> dict[str, ApplicationFile]:
@@ -160,11 +159,11 @@ def _parse(source: str, text: bytes | str) -> tuple[yaml.Node | None, dict[objec
         line = f":{error.problem_mark.line + 1}" if error.problem_mark else ""
     except Exception:  # noqa: S110 (odd tags raise errors of many kinds, which quote the value)
         pass
-    problem = Coded(
-        "client-settings", f"{NAME} cannot parse {printable_path(source)}, which is no valid YAML map"
-    )
+    problem = f"{NAME} cannot parse {printable_path(source)}, which is no valid YAML map"
     setting = Setting("its YAML", f"{printable_path(source)}{line}")
-    raise BadSettings(ClientFault(problem, "correct the file at that line, or just above it", setting))
+    raise BadSettings(
+        client_fault("client-settings", problem, "correct the file at that line, or just above it", setting)
+    )
 
 
 def _merge_variables(sections: dict[str, _Section], program: FoundProgram) -> None:
@@ -205,8 +204,10 @@ def _etcd_settings(section: _Section) -> EtcdSettings:
     if any(map(section.values.get, ("srv", "discovery_srv", "srv_domain"))) and key != "proxy":
         raise NotJudged("it finds etcd by SRV records")
     if not key:
-        problem = Coded("client-settings", f"{NAME} has no endpoint of etcd")
-        raise BadSettings(ClientFault(problem, "add hosts: to that section", section.setting("hosts")))
+        problem = f"{NAME} has no endpoint of etcd"
+        raise BadSettings(
+            client_fault("client-settings", problem, "add hosts: to that section", section.setting("hosts"))
+        )
     is_url = key in ("proxy", "url")
     try:
         urls, user, has_password = _from_url(section, key) if is_url else _from_hosts(section, key)
@@ -264,12 +265,15 @@ def _urls(scheme: str, host: str, port: int) -> Iterator[Url]:
         yield from urls_in(spelled_url(host, port, plain=scheme.lower() == "http"))
 
 
-def _invalid_endpoints(section: _Section, key: str) -> ClientFault:
+def _invalid_endpoints(section: _Section, key: str) -> Finding:
     forms = {"hosts": "a list of HOST:PORT, without a scheme", "host": "one HOST:PORT, without a scheme"}
     if key in forms and section.text("protocol").lower() not in ("", "http", "https"):
-        problem = Coded("client-settings", f"{NAME} has a protocol that is neither http nor https")
-        return ClientFault(problem, "correct it", section.setting("protocol"))
-    problem = Coded("client-settings", f"{NAME} has no valid endpoint of etcd")
-    return ClientFault(
-        problem, f"write {forms.get(key, 'one URL, such as https://HOST:PORT')}", section.setting(key)
+        problem = f"{NAME} has a protocol that is neither http nor https"
+        return client_fault("client-settings", problem, "correct it", section.setting("protocol"))
+    problem = f"{NAME} has no valid endpoint of etcd"
+    return client_fault(
+        "client-settings",
+        problem,
+        f"write {forms.get(key, 'one URL, such as https://HOST:PORT')}",
+        section.setting(key),
     )

@@ -8,20 +8,21 @@ from datetime import UTC, datetime
 
 from cryptography.x509.oid import NameOID
 
-from ...observed.basis import Basis
 from ...observed.certificates.verification import Bundle, anchors, has_namesake, usable_as, valid_for
 from ...observed.connectivity.setup import Url
 from ...observed.connectivity.tls_rules import name_cas, quote_subject
 from ...pki.inspect import Leaf
 from ...values import untrusted
-from ...values.codes import Coded
+from ...values.basis import Basis
+from ...values.finding import Finding
+from ...values.fix import by_hand, run, see, steps, when
 from ...values.quantities import join_words
 from .client_port import Api, ApiState, ClientPort
 from .endpoints import ApplicationHost
 from .files import printable_path
 from .members import MemberDemands
 from .needs import advise_gateway
-from .settings import ClientFault, EtcdSettings
+from .settings import EtcdSettings, client_fault
 from .tls_files import ClientTlsFiles
 
 
@@ -39,28 +40,31 @@ class ReachedMember:
         """The certificates that the member showed at this URL. If we got none, those that it showed on its own host."""
         return (self.port.greeting.chain or self.member.port.greeting.chain) if self.url.has_tls else ()
 
-    def server_faults(self) -> Iterator[ClientFault]:
+    def server_faults(self) -> Iterator[Finding]:
         """Yield what every client rejects in the member's certificate, whichever CAs it trusts."""
         node = self.member.node
         ours = self.member.setup.from_inventory
         for leaf in self.chain[:1]:  # the member's own certificate, if we got one
             if dates := _outside_dates(leaf, self.host.now):
                 problem = f"the certificate of {node} {dates} by this host's clock, which shows {_time(self.host.now)}"
-                fix = f"{'run `rotate-certs`' if ours else 'renew it'}. If that time is wrong, set the clock instead"
-                yield ClientFault(Coded("certificate-expired", problem), fix)
+                fix = steps(
+                    run("rotate-certs") if ours else "renew it",
+                    "if that time is wrong, set the clock instead",
+                )
+                yield client_fault("certificate-expired", problem, fix)
             if not valid_for(leaf, self.url.host):
                 names = untrusted.quotable(join_words(sorted(leaf.names)), 300)
                 problem = (
                     f"the certificate of {node} lacks {self.url.host}. It is valid for {names or 'no name'}"
                 )
                 add = (
-                    f"add it to `nodes.{node}.names`, and run `deploy`"
+                    by_hand(f"add it to `nodes.{node}.names`").also(run("deploy"))
                     if ours
                     else "issue it again with that name"
                 )
                 basis = Basis.CERTAIN if names else Basis.INFERRED  # an old Python accepts the common name
-                yield ClientFault(
-                    Coded("wrong-certificate", problem), f"use one of these, or {add}", basis=basis
+                yield client_fault(
+                    "wrong-certificate", problem, by_hand("use one of these").or_else(add), basis=basis
                 )
 
 
@@ -78,11 +82,11 @@ class ApplicationAccess:
     def member(self) -> MemberDemands:
         return self.reached.member
 
-    def first_fault(self) -> ClientFault | None:
+    def first_fault(self) -> Finding | None:
         """Return the first fault that the application would hit. A proven fault comes before an inferred one."""
         return min(self._faults(), key=lambda fault: not fault.basis.is_decisive, default=None)
 
-    def _faults(self) -> Iterator[ClientFault]:
+    def _faults(self) -> Iterator[Finding]:
         if unloadable := self.tls.fault_at(self.reached.url):
             yield unloadable
         elif self.reached.url.has_tls:
@@ -92,7 +96,7 @@ class ApplicationAccess:
         yield from self._api()
         yield from self._login()
 
-    def _trust_faults(self) -> Iterator[ClientFault]:
+    def _trust_faults(self) -> Iterator[Finding]:
         chain = self.reached.chain
         ca = self.settings.ca
         trusted = self.tls.trusted
@@ -104,11 +108,11 @@ class ApplicationAccess:
         if cas and all(date_faults):
             source = f" in {printable_path(ca.value)}" if ca.value else ""
             problem = f"{name} trusts the CA {quote_subject(cas[0].subject)}{source}, which {date_faults[0]}"
-            yield ClientFault(Coded("certificate-expired", problem), "give it the renewed CA", ca)
+            yield client_fault("certificate-expired", problem, "give it the renewed CA", ca)
         if cas and self.settings.needs_root_ca and all(cert.subject != cert.issuer for cert in trusted):
             problem = f"{printable_path(ca.value)} lacks the root CA, without which most versions of {name} reject etcd"
             fix = f"add {quote_subject(cas[0].issuer)} to that file"
-            yield ClientFault(Coded("wrong-certificate", problem), fix, ca, Basis.INFERRED)
+            yield client_fault("wrong-certificate", problem, fix, ca, Basis.INFERRED)
         if cas:
             return
         ca_contents = (
@@ -120,7 +124,7 @@ class ApplicationAccess:
             ca_contents += ", with another key"
         problem = f"{name} does not trust {quote_subject(chain[-1].issuer)}, the CA of etcd's certificate. {ca_contents}"
         basis = Basis.INFERRED if self.tls.has_more_cas else Basis.CERTAIN
-        yield ClientFault(Coded("wrong-certificate", problem), "name a file with that CA there", ca, basis)
+        yield client_fault("wrong-certificate", problem, "name a file with that CA there", ca, basis)
 
     @property
     def _is_asked_for_certificate(self) -> bool:
@@ -130,7 +134,7 @@ class ApplicationAccess:
             return self.reached.url.has_tls and bool(member.needs_certificate)
         return self.reached.url.has_tls and bool(member.client_cas)
 
-    def _certificate(self) -> Iterator[ClientFault]:
+    def _certificate(self) -> Iterator[Finding]:
         setting = self.settings.certificate
         name = self.settings.application
         if not self._is_asked_for_certificate:
@@ -138,12 +142,12 @@ class ApplicationAccess:
         of_ca = f" of {name_cas(self.member.client_cas)}" if self.member.client_cas else ""
         fix = f"give it a valid client certificate{of_ca}"
         if not setting.value:
-            yield ClientFault(
-                Coded("wrong-certificate", f"{name} has no certificate, and etcd demands one"), fix, setting
+            yield client_fault(
+                "wrong-certificate", f"{name} has no certificate, and etcd demands one", fix, setting
             )
         elif self.tls.chain and (reason := self._why_rejected(self.tls.chain)):
             problem = f"etcd rejects {name}'s certificate {printable_path(setting.value)}: it {reason}"
-            yield ClientFault(Coded("wrong-certificate", problem), fix, setting)
+            yield client_fault("wrong-certificate", problem, fix, setting)
 
     def _why_rejected(self, chain: Bundle) -> str:
         leaf = chain[0]
@@ -162,7 +166,7 @@ class ApplicationAccess:
             return f"lacks the name that {self.member.setup.place('client-cert-allowed-hostname')} demands"
         return _outside_dates(leaf, datetime.now(UTC))
 
-    def _api(self) -> Iterator[ClientFault]:
+    def _api(self) -> Iterator[Finding]:
         settings = self.settings
         port = self.reached.port if self.reached.port.apis else self.member.port
         answer = port.answer(settings.api)
@@ -170,29 +174,29 @@ class ApplicationAccess:
             return
         uses = f"{settings.application} uses etcd's {settings.api.label} API"
         if settings.api is Api.V2 and self._serves_no_v2:
-            problem = Coded("client-api", f"{uses}, which {self.reached.host.cluster} does not serve")
+            problem = f"{uses}, which {self.reached.host.cluster} does not serve"
             rename = (
                 "rename that section to etcd3:"
                 if settings.section.name.endswith(":")  # a section in YAML, and not a variable
                 else "write ETCD3 for ETCD"
             )
-            yield ClientFault(problem, rename, settings.section, Basis.SEEN)
+            yield client_fault("client-api", problem, rename, settings.section, Basis.SEEN)
             return
-        fix = "see `status`"
+        fix = see("status")
         if settings.api is Api.GATEWAY:
             fix = advise_gateway(self.member)
         elif answer.state is ApiState.OFF:
-            fix = f"compare {self.member.setup.place('enable-v2')} with the other members"
+            fix = by_hand(f"compare {self.member.setup.place('enable-v2')} with the other members")
         error = f": {answer.error}" if answer.error else ""
-        problem = Coded("client-api", f"{uses}, which {answer.state}{error}")
-        yield ClientFault(problem, f"for {self.member.node}, {fix}", basis=Basis.SEEN)
+        problem = f"{uses}, which {answer.state}{error}"
+        yield client_fault("client-api", problem, when(f"for {self.member.node}", fix), basis=Basis.SEEN)
 
     @property
     def _serves_no_v2(self) -> bool:
         """Whether v2 is off on all members. If not, we advise no move to v3: another Patroni may hold the lock in v2."""
         return all(member.port.answer(Api.V2).state is ApiState.OFF for member in self.reached.host.members)
 
-    def _login(self) -> Iterator[ClientFault]:
+    def _login(self) -> Iterator[Finding]:
         """With auth, gRPC takes the user from a certificate's common name. The gateway refuses a certificate with one."""
         settings = self.settings
         if not self.member.needs_login or settings.api is Api.V2:
@@ -205,18 +209,16 @@ class ApplicationAccess:
             if not (common_name or name_is_unknown):
                 problem = f"etcd's auth is on, and {name} can log in only by the common name of a certificate"
                 fix = "give it a certificate that names a user, and give etcd https with client-cert-auth"
-                yield ClientFault(Coded("client-login", problem), fix, settings.certificate)
+                yield client_fault("client-login", problem, fix, settings.certificate)
         elif common_name:  # Patroni, which uses the gateway
             problem = (
                 f"etcd's auth is on, so its gateway refuses {name}'s certificate, which has a common name"
             )
-            yield ClientFault(
-                Coded("client-login", problem), "give it one without a CN", settings.certificate
-            )
+            yield client_fault("client-login", problem, "give it one without a CN", settings.certificate)
         elif not (settings.user.value and settings.has_password):
             problem = f"etcd's auth is on, and {name} has no {'password' if settings.user.value else 'login'}"
             fix = "give it a username and a password. With url:, they must stand in the URL"
-            yield ClientFault(Coded("client-login", problem), fix, settings.user)
+            yield client_fault("client-login", problem, fix, settings.user)
         user = settings.user.value if settings.user else common_name
         if user and self.users is not None and user not in self.users:
             whose = (
@@ -224,7 +226,7 @@ class ApplicationAccess:
             )
             problem = f"etcd's auth is on, and denies {name}: {whose} is no user of etcd"
             fix = "correct that, or add the user with a role for its keys"
-            yield ClientFault(Coded("client-login", problem), fix, settings.user or settings.certificate)
+            yield client_fault("client-login", problem, fix, settings.user or settings.certificate)
 
 
 def _common_name(leaf: Leaf) -> str:

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from ...observed.basis import Basis
 from ...observed.connectivity.routes import proxy_variable
 from ...observed.connectivity.setup import Url
-from ...values.codes import Coded
+from ...values.basis import Basis
+from ...values.finding import Clue, Finding
+from ...values.fix import Fix, steps
 from .client_port import Api
 
 
@@ -25,23 +26,18 @@ class Setting:
         return f"{self.name}   ({self.place})"
 
 
-@dataclass(frozen=True)
-class ClientFault:
-    """One reason why a client cannot use an endpoint."""
-
-    problem: Coded
-    fix: str
-    setting: Setting | None = None
-    """The application's setting that it concerns; None if the fault is elsewhere."""
-    basis: Basis = Basis.CERTAIN
-    afterwards: str = ""
-    """A last step, shown once after the fixes for all endpoints."""
+def client_fault(
+    code: str, problem: str, fix: Fix | str, setting: Setting | None = None, basis: Basis = Basis.CERTAIN
+) -> Finding:
+    """Give one reason why a client cannot use an endpoint. `setting` is the application's, unless the fault is elsewhere."""
+    evidence = (Clue("setting", str(setting)),) if setting else ()
+    return Finding(code, problem, steps(fix), basis=basis, evidence=evidence)
 
 
 class BadSettings(Exception):
     """An application's settings do not even lead to an endpoint."""
 
-    def __init__(self, fault: ClientFault) -> None:
+    def __init__(self, fault: Finding) -> None:
         super().__init__(fault.problem)
         self.fault = fault
 

@@ -9,16 +9,16 @@ from ...observed.certificates.pem_files import CertificateFile, parse_bundle
 from ...observed.certificates.verification import Bundle
 from ...observed.connectivity.evidence import SYSTEM_CAS
 from ...observed.connectivity.setup import Url
-from ...values.codes import Coded
+from ...values.finding import Finding
 from .files import ApplicationFile, ApplicationFiles, printable_path
-from .settings import ClientFault, EtcdSettings, Setting
+from .settings import EtcdSettings, Setting, client_fault
 
 
 @dataclass(frozen=True)
 class ClientTlsFiles:
     """An application's TLS files. `trusted` (its CAs) and `chain` (its certificate) are empty if unset or unparsable."""
 
-    fault: ClientFault | None
+    fault: Finding | None
     """Why the application cannot load its TLS files; None if it can."""
     trusted: Bundle
     has_more_cas: bool
@@ -27,7 +27,7 @@ class ClientTlsFiles:
     key_was_compared: bool  # whether we could check that the key fits the certificate
     is_always_loaded: bool  # whether it loads these files even for http
 
-    def fault_at(self, url: Url) -> ClientFault | None:
+    def fault_at(self, url: Url) -> Finding | None:
         return self.fault if url.has_tls or self.is_always_loaded else None
 
 
@@ -60,10 +60,10 @@ def read_tls_files(files: ApplicationFiles, settings: EtcdSettings) -> ClientTls
 
 def _content_faults(
     settings: EtcdSettings, ca: CertificateFile, certificate: CertificateFile, key: ApplicationFile
-) -> Iterator[ClientFault]:
-    def fault(setting: Setting, problem: str, fix: str) -> ClientFault:
+) -> Iterator[Finding]:
+    def fault(setting: Setting, problem: str, fix: str) -> Finding:
         sentence = f"{settings.application} cannot use {printable_path(setting.value)}: {problem}"
-        return ClientFault(Coded("client-file", sentence), fix, setting)
+        return client_fault("client-file", sentence, fix, setting)
 
     if settings.ca.value and not ca.pem:
         yield fault(settings.ca, "it holds no certificate in PEM format", "name the file with etcd's CA")

@@ -376,7 +376,7 @@ def _notes(cluster: ClusterSpec, state: ClusterState, peers: Mapping[str, SplitR
             yield f"{host} is outside the cluster: {why}. `status` says what to do"
             continue
         not_read = f"{host} is in the inventory, but was not read: {why}"
-        yield "; ".join(filter(None, (not_read, state.hints.get(host))))
+        yield "; ".join(filter(None, (not_read, state.hints[host].advice if host in state.hints else "")))
     unasked = {name: host.endpoint_error for name, host in state.hosts.items() if host.may_be_serving}
     # In a split, the members did answer: we have dropped their answers, and marked them as not asked.
     if not describe_split(state):

@@ -26,7 +26,8 @@ from ...errors import Problem, UsageError
 from ...local.background import result_within, start_in_background
 from ...observed.member.member_state import Endpoint
 from ...plan.journal_entries import Baseline, entries, journal_path, read_lines
-from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import NO_FIX, Fix, run, steps, when
 from ...values.untrusted import HEX
 from .locations.folder import folder_of
 from .locations.store import BackupStore
@@ -54,23 +55,22 @@ class Fall:
     sighting: Baseline | None = field(default=None, compare=False)
     """The entry to add to the journal, so that new writes cannot hide this fall; None if the fall is recorded already."""
 
-    def advice(self, cluster: str, rebuild: str = "") -> Coded:
+    def finding(self, cluster: str, rebuild: Fix = NO_FIX) -> Finding:
         """Describe the fall. `rebuild` is the advice from a ranking of all copies, if one was made."""
         change = f"has fallen from {self.from_revision} to {self.present}"
         if self.present >= self.from_revision:
             change = f"has fallen from {self.from_revision}, and has since risen to {self.present}"
-        repair = "No backup from before is known here, so keep any old data directory"
-        if rebuild:
-            repair = f"To get the data back, {rebuild}"
-        elif self.backup:
-            repair = (
-                f"To get the data back, run `restore --from {self.backup}`, unless `backup.list` "
-                "shows a newer backup that counts"
+        if self.backup and not rebuild:
+            rebuild = run("restore", from_=self.backup).remark(
+                "unless `backup.list` shows a newer backup that counts"
             )
-        return Coded(
+        without_backup = "keep any old data directory, because no backup from before is known here"
+        accept = when("if the present data is right, as after a restore by hand", run("backup", accept=True))
+        fix = steps(when("to get the data back", rebuild) if rebuild else without_backup, accept)
+        return Finding(
             "revision-fell",
-            f"the revision of {cluster} {change}: etcd has started without its data, or with older data. {repair}. "
-            "If the present data is right, as after a restore by hand, run `backup --accept`",
+            f"the revision of {cluster} {change}: etcd has started without its data, or with older data",
+            fix,
         )
 
 
@@ -123,7 +123,7 @@ def remember_fall(session: Session, task: str, baselines: Sequence[Baseline], fa
     """
     confirmed = revision_fall(baselines, session.observe()) if fall.sighting else None
     if confirmed and confirmed.sighting:
-        session.record_sighting(task, confirmed.sighting, confirmed.advice(session.cluster.name))
+        session.record_sighting(task, confirmed.sighting, confirmed.finding(session.cluster.name).sentence)
 
 
 def revision_fall(baselines: Sequence[Baseline], state: ClusterState) -> Fall | None:

@@ -25,7 +25,9 @@ def choose_member(survey: CopySurvey, request: SalvageRequest) -> DataCopy:
         members = [copy for copy in members if copy.name == request.node]
     if not members:
         message = f"{request.node} has no readable data" if request.node else "no host has any usable data"
-        raise mark_unchanged(Refused(message, advise_rebuild(ranking) or f"restore a backup with {RESTORE}"))
+        raise mark_unchanged(
+            Refused(message, advise_rebuild(ranking) or RESTORE.remark("to restore a backup"))
+        )
     if not request.node:
         unexamined = {
             copy.name: survey.state.hosts[copy.name] for copy in members if copy.name not in survey.examined
@@ -97,21 +99,21 @@ def refuse_older(ranking: CopyRanking, member: DataCopy, backup: DataCopy | None
         raise mark_unchanged(
             Refused(
                 Coded("newer-data", f"{describe(backup)} is newer than the data of every member"),
-                f"run {command_for(backup)}. To use the older data anyway, run {command_for(member)}",
+                f"{command_for(backup)}. To use the older data anyway, {command_for(member)}",
             )
         )
     if unread := _unexamined_stray(ranking):
         raise mark_unchanged(
             Refused(
                 f"{unread.name} ({unread.condition}) may be newer than {describe(member)}",
-                f"run {command_for(unread)}, or {command_for(member)} if you know that its data is not older",
+                f"{command_for(unread)}, or {command_for(member)} if you know that its data is not older",
             )
         )
     if member.revision is None and (later := _later_backup(ranking, member)):
         raise mark_unchanged(
             Refused(
                 f"the revision of {member.name} is unknown, and {describe(later)} was taken after its last write",
-                f"run {command_for(later)}, or {command_for(member)} if you know that its data is not older",
+                f"{command_for(later)}, or {command_for(member)} if you know that its data is not older",
             )
         )
 

@@ -10,20 +10,29 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from enum import Enum, auto
-from functools import cached_property
+from functools import cached_property, reduce
 from pathlib import Path
 
+from ...desired.inventory.model import ClusterSpec
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
 from ...errors import Problem, Refused, mark_unchanged
 from ...etcd.files.bbolt import Malformed
 from ...observed.data.copies import AFTER_LOSS, CopyRanking
 from ...observed.diagnosis.best_copy import advise_rebuild
-from ...observed.diagnosis.data_loss import voter_count, voters_with_data, with_data, with_remains
-from ...observed.diagnosis.remedies import Remedy, wording_of
+from ...observed.diagnosis.data_loss import (
+    advise_replacement,
+    voter_count,
+    voters_with_data,
+    with_data,
+    with_remains,
+)
+from ...observed.diagnosis.remedies import wording_of
 from ...observed.state import ClusterState, quorum
 from ...plan.steps.snapshot import fetch_file
 from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import NO_FIX, Fix, by_hand, run, steps, when
 from ..compare.differences import History, differences
 from .copy_survey import CopySurvey
 from .newer_records import NewerMembers, undecided_nodes
@@ -42,19 +51,19 @@ class Overlap(Enum):
     UNPROVEN = auto()
 
 
-def describe_newer(state: ClusterState, names: Sequence[str]) -> Coded:
-    members = " and ".join(names)
+def describe_newer(state: ClusterState, names: Sequence[str]) -> Finding:
     others = "serving" if state.has_quorum else "other"
+    seen = (
+        f"has writes that the {others} members lack: they have started without their data, or with older data"
+    )
     if all(name in state.serving for name in names):
-        finding = f"the data of {members} had writes that the other members lacked, but has been started beside them"
-        return Coded(CODE, f"{finding}, so they may be overwritten")
-    cause = "they have started without their data, or with older data"
-    return Coded(CODE, f"the data of {members} has writes that the {others} members lack: {cause}")
+        seen = "had writes that the other members lacked, but has been started beside them, so they may be overwritten"
+    return Finding(CODE, f"the data of {' and '.join(names)} {seen}", nodes=tuple(names))
 
 
-def describe_given_up(name: str) -> Coded:
-    message = f"the data of {name} must not be used, because you have accepted that of the other members"
-    return Coded(CODE, message)
+def given_up(cluster: ClusterSpec, state: ClusterState, name: str) -> Finding:
+    problem = f"the data of {name} must not be used, because you have accepted that of the other members"
+    return Finding(CODE, problem, advise_replacement(cluster, state, name), nodes=(name,))
 
 
 @dataclass(frozen=True)
@@ -78,34 +87,39 @@ class DataChoice:
             return CopySurvey(self.session, self.state, logs, folder, self.records).ranking
 
     def refusal(self) -> Refused:
-        return mark_unchanged(Refused(describe_newer(self.state, self.ahead), self._ways()))
+        newer = self.finding()
+        return mark_unchanged(Refused(Coded(CODE, newer.problem), newer.advice))
 
-    def advice(self) -> Coded:
-        return Coded(CODE, f"{describe_newer(self.state, self.ahead)}. {self._ways()}")
-
-    def _ways(self) -> str:
+    def finding(self) -> Finding:
         """Say which commands keep the data of the members that are ahead, and which keep that of the others."""
-        members = " and ".join(self.ahead)
+        newer = describe_newer(self.state, self.ahead)
         if not self.state.has_quorum:
-            ways = self._ways_without_quorum(members)
-            return f"{_BOTH_SIDES}. {ways}" if self._files_differ() else ways
-        say = wording_of(self.session.cluster, self.state).say
-        down = [name for name in self.ahead if name in self.state.hosts and name not in self.state.serving]
-        afterwards = ", then ".join(say(Remedy.REPLACE, name) for name in down) or "`status`"
-        accept = f"If the serving data is right, run `backup --accept`, then {afterwards}"
+            return replace(
+                newer, fix=self._ways_without_quorum(), details=(_BOTH_SIDES,) if self._files_differ() else ()
+            )
+        accept = self._advise_accepting()
         if bring_back := self._advise_return():
-            return f"To get those writes back, {bring_back}. {accept}"
+            return replace(newer, fix=steps(when("to get those writes back", bring_back), accept))
         overlap = self._compare_databases()
         if overlap is Overlap.OTHERS_HAVE_ALL and not self._is_backup_newer():
-            return f"But by now, they have all v3 keys and values of its database. {accept}"
-        rebuild = advise_rebuild(self.ranking)
-        rebuild = rebuild or f"keep its files, and try `recover --salvage --partial --node {self.ahead[0]}`"
+            return replace(
+                newer, fix=accept, details=("But by now, they have all v3 keys and values of its database",)
+            )
+        salvage = run("recover", salvage=True, partial=True, node=self.ahead[0])
+        rebuild = advise_rebuild(self.ranking) or by_hand("keep its files").also(salvage)
         if overlap is not Overlap.BOTH_HAVE_OWN:
-            return f"To get those writes back, {rebuild}. {accept}"
-        return (
-            f"{_BOTH_SIDES}. To keep those of {members}, save "
-            f"the serving data with `backup` (it exits 1 until you have chosen), then {rebuild}. {accept}"
-        )
+            return replace(newer, fix=steps(when("to get those writes back", rebuild), accept))
+        save = run("backup").remark("to save the serving data (it exits 1 until you have chosen)")
+        keep = when(f"to keep those of {' and '.join(self.ahead)}", save.then(rebuild))
+        return replace(newer, fix=steps(keep, accept), details=(_BOTH_SIDES,))
+
+    def _advise_accepting(self) -> Fix:
+        state = self.state
+        down = [name for name in self.ahead if name in state.hosts and name not in state.serving]
+        afterwards = [wording_of(self.session.cluster, state).replace(name) for name in down] or [
+            run("status")
+        ]
+        return when("if the serving data is right", reduce(Fix.then, afterwards, run("backup", accept=True)))
 
     def _advise_return(self) -> str:
         """Say how to bring back members that are ahead, but unreachable or not in the inventory; empty if there are none."""
@@ -115,16 +129,16 @@ class DataChoice:
         away = " and ".join(name for name in self.ahead if name not in self.state.hosts)
         return f"make {away} reachable" if away else ""
 
-    def _ways_without_quorum(self, members: str) -> str:
+    def _ways_without_quorum(self) -> Fix:
         state = self.state
         startable = set(voters_with_data(state)) - self.records.keys()
         if not state.rebuild_advice and len(startable) >= quorum(voter_count(self.session.cluster, state)):
-            return f"Run `start`, which leaves {members} out, then choose between the two ways that `status` shows"
-        rebuild = self._advise_return() or state.rebuild_advice or f"run `recover --node {self.ahead[0]}`"
-        others = [name for name in with_remains(state) if name not in self.records]
-        choices = " or ".join(f"`recover --node {name}`" for name in others)
-        other_way = f". If the other data is right, run {choices}" if others else ""
-        return f"To keep those writes, {rebuild}{other_way}"
+            start = run("start").which(f"leaves {' and '.join(self.ahead)} out")
+            return start.then("choose between the two ways that `status` shows")
+        rebuild = self._advise_return() or state.rebuild_advice or run("recover", node=self.ahead[0])
+        choices = [run("recover", node=name) for name in with_remains(state) if name not in self.records]
+        other_way = when("if the other data is right", reduce(Fix.or_else, choices)) if choices else NO_FIX
+        return steps(when("to keep those writes", rebuild), other_way)
 
     def _compare_databases(self) -> Overlap:
         """Compare the furthest of the members that are ahead with the serving member that has the lowest revision."""

@@ -18,7 +18,8 @@ from ...errors import Problem
 from ...local.background import start_in_background
 from ...local.spool import write
 from ...pki.history import AUTHORITIES
-from ...values.codes import Coded, with_code
+from ...values.finding import Finding
+from ...values.fix import by_hand
 from .locations import store as backups
 from .locations.folder import Folder
 from .signing import sign_and_record
@@ -33,11 +34,11 @@ class SavedBackup:
     manifest: Manifest
     stored_in: tuple[str, ...]
     """The addresses of the stores that took the backup."""
-    problems: tuple[Coded, ...] = ()
+    problems: tuple[Finding, ...] = ()
     """What is wrong with the backup or with a store: it is not tested, or not stored everywhere."""
     created_folders: tuple[str, ...] = ()
     """Newly created folders, except those beside the inventory. A disk that should be mounted there may be missing."""
-    warnings: tuple[Coded, ...] = ()
+    warnings: tuple[Finding, ...] = ()
     """Warnings that do not make the backup wrong, such as a large drop in the number of keys."""
 
 
@@ -119,7 +120,7 @@ def publish(
     manifest = sign_and_record(session, manifest)
     files = _write_files(manifest, path, pki)
     stored, store_errors = _store(reporter, stores, files, manifest.stored_sha256)
-    problems += with_code("backup-not-stored", store_errors)
+    problems += (Finding("backup-not-stored", error) for error in store_errors)
     home = cluster.source.parent.absolute()
     new_folders = [
         store.url for store in stores if store.newly_created and not Path(store.url).is_relative_to(home)
@@ -141,17 +142,15 @@ def _remaining_recipients(session: Session) -> list[str]:
     return [recipient for recipient in session.cluster.backup.encrypt if recipient not in removed]
 
 
-def _describe_removed(removed: Sequence[str], remaining: Sequence[str], *, with_pki: bool) -> Coded:
+def _describe_removed(removed: Sequence[str], remaining: Sequence[str], *, with_pki: bool) -> Finding:
     effect = "This backup is encrypted only for the other keys"
     if not remaining:
         effect = "There is no other key, so its owner CAN READ this backup"
     if with_pki:
         effect += ", and the certificate store is left out"
-    return Coded(
-        "inventory-outdated",
-        f"`backup.encrypt` has a key that was removed from `pki.shared`: {', '.join(removed)}. {effect}. "
-        "Get the newer inventory, or remove the key from `backup.encrypt`",
-    )
+    problem = f"`backup.encrypt` has a key that was removed from `pki.shared`: {', '.join(removed)}"
+    fix = by_hand("get the newer inventory").or_else("remove the key from `backup.encrypt`")
+    return Finding("inventory-outdated", problem, fix, details=(effect,))
 
 
 def _write_files(manifest: Manifest, path: Path, pki: bytes) -> list[Path]:

@@ -50,7 +50,8 @@ from ...pki.store import Store
 from ...plan.events import BackupStored
 from ...plan.journal_entries import Baseline
 from ...plan.requests.choice import member_api
-from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import NO_FIX, by_hand, run, see, when
 from ...values.quantities import age
 from ...values.secret import Secret
 from .baselines import baseline_of, newest_backups, read_baselines, revision_fall
@@ -101,7 +102,7 @@ def backup(
     reporter = StageReporter(session, 2 + sum(optional_stages))  # 2: save the snapshot, and store it
     manifest = history.judge(_take_snapshot(reporter, state, request, folder))
     path = folder / manifest.name
-    problems: tuple[Coded, ...] = ()
+    problems: tuple[Finding, ...] = ()
     snapshot = SnapshotFile(session, path)
     if request.drill:
         with snapshot.encrypting():
@@ -135,22 +136,22 @@ def backup(
     )
 
 
-def _seal_if_wanted(session: Session, request: BackupRequest) -> tuple[bytes, list[Coded]]:
+def _seal_if_wanted(session: Session, request: BackupRequest) -> tuple[bytes, list[Finding]]:
     """Follow `backup.with_pki`. A folder without a certificate store must still save the data."""
     if request.pki or not session.cluster.backup.with_pki:
         return request.pki, []
     if (
         AUTHORITIES in session.access.outdated_parts
     ):  # pruning would keep this copy in place of one with the new keys
-        lack = Coded(
+        lack = Finding(
             "store-outdated", "the backup lacks the certificate store: another folder has replaced the CAs"
         )
-        return b"", [lack.with_fix("`status` says how to catch up", ". ")]
+        return b"", [replace(lack, fix=see("status").which("says how to catch up"))]
     try:
         return seal_pki(session.cluster), []
     except Problem as problem:
-        lack = Coded("store-missing", f"the backup lacks the certificate store: {problem.message}")
-        return b"", [lack.with_fix("`status` says how to get the store", ". ")]
+        lack = Finding("store-missing", f"the backup lacks the certificate store: {problem.message}")
+        return b"", [replace(lack, fix=see("status").which("says how to get the store"))]
 
 
 def _record_stored(session: Session, saved: SavedBackup, lost_keys: str) -> None:
@@ -163,7 +164,7 @@ def _record_stored(session: Session, saved: SavedBackup, lost_keys: str) -> None
         )
 
 
-def _mark_accepted(stores: Sequence[backups.BackupStore], saved: SavedBackup) -> list[Coded]:
+def _mark_accepted(stores: Sequence[backups.BackupStore], saved: SavedBackup) -> list[Finding]:
     """Mark the backup wherever it was stored, and return what went wrong."""
     problems = []
     for store in stores:
@@ -172,7 +173,7 @@ def _mark_accepted(stores: Sequence[backups.BackupStore], saved: SavedBackup) ->
                 store_mark(store, saved.manifest.name, BackupMark.ACCEPTED)
         except Problem as problem:
             problems.append(
-                Coded("backup-not-stored", f"--accept could not be recorded in {store.url}: {problem}")
+                Finding("backup-not-stored", f"--accept could not be recorded in {store.url}: {problem}")
             )
     return problems
 
@@ -189,22 +190,25 @@ def _find_newer(session: Session, state: ClusterState, baselines: Sequence[Basel
 
 def _find_loss(
     session: Session, state: ClusterState, baselines: Sequence[Baseline], newer: NewerMembers
-) -> tuple[int, list[Coded]]:
+) -> tuple[int, list[Finding]]:
     """Return the revision from which the cluster has fallen, or 0, and why the backup then does not count."""
     fell_from = 0
     problems = []
     if ahead := undecided_nodes(newer):
         fell_from = max(1, *(newer[name].revision for name in ahead))  # 0 would mean no fall
-        loss = describe_newer(state, ahead)
-        message = (
-            f"{loss}. So this backup of the serving data does not count: `status` shows how to choose a side"
+        effect = ("So this backup of the serving data does not count",)
+        problems.append(
+            replace(
+                describe_newer(state, ahead),
+                details=effect,
+                fix=see("status").which("shows how to choose a side"),
+            )
         )
-        problems.append(loss.with_text(message))
     if fall := revision_fall(baselines, state):
         if fall.sighting:  # journal the fall now: the backup may still fail, or prove no revision
             session.record_event(fall.sighting)
         fell_from = fall.from_revision
-        problems.append(fall.advice(session.cluster.name, "see `status`" if ahead else ""))
+        problems.append(fall.finding(session.cluster.name, see("status") if ahead else NO_FIX))
     return fell_from, problems
 
 
@@ -222,9 +226,9 @@ def back_up_stopped_member(session: Session, state: ClusterState, node: str, tak
         stores = open_backup_stores(cluster, session.ui.password)
         saved = publish(reporter, stores, manifest, SnapshotFile(session, path))
     if not saved.stored_in:
-        raise Failed("; ".join(saved.problems))
+        raise Failed("; ".join(map(str, saved.problems)))
     for problem in saved.problems:
-        session.ui.warn(problem)
+        session.ui.warn(problem.sentence)
 
 
 def _count_keys(session: Session, snapshot: Path) -> KeyCount | None:
@@ -238,22 +242,20 @@ def _count_keys(session: Session, snapshot: Path) -> KeyCount | None:
     return KeyCount(revisions.current, keys)
 
 
-def _fewer_keys(fewer: str) -> Iterator[Coded]:
+def _fewer_keys(fewer: str) -> Iterator[Finding]:
     if fewer:
-        yield Coded(
-            "fewer-keys",
-            f"{fewer}. For {LOSS_DAYS} days, that one is kept, and a restore needs a backup's name. If the keys were "
-            "deleted on purpose, run `backup --accept`",
+        kept = (f"For {LOSS_DAYS} days, that one is kept, and a restore needs a backup's name",)
+        yield Finding(
+            "fewer-keys", fewer, when("if the keys were deleted on purpose", run("backup", accept=True)), kept
         )
 
 
-def _v2_keys(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
+def _v2_keys(cluster: ClusterSpec, state: ClusterState) -> Iterator[Finding]:
     if is_v2_on(cluster, state.hosts.values()):
-        yield Coded(
-            "v2-keys",
-            f"the v2 API is on, and this backup {HOLDS_NO_V2}. Move its clients to the v3 API, such as Patroni from "
-            "`etcd:` to `etcd3:`, then turn `enable-v2` off",
+        fix = by_hand("move its clients to the v3 API, such as Patroni from `etcd:` to `etcd3:`").then(
+            "turn `enable-v2` off"
         )
+        yield Finding("v2-keys", f"the v2 API is on, and this backup {HOLDS_NO_V2}", fix)
 
 
 def _mention_kubernetes(session: Session, state: ClusterState) -> None:
@@ -306,7 +308,7 @@ def _clock_warning(offset: timedelta) -> str:
 
 def _drill(
     reporter: StageReporter, state: ClusterState, manifest: Manifest, path: Path
-) -> tuple[Manifest, tuple[Coded, ...]]:
+) -> tuple[Manifest, tuple[Finding, ...]]:
     """Test-restore a snapshot, and say what is wrong. Even a bad snapshot is stored, because it may be the last one."""
     site = DrillSite(reporter.session, state, Version.parse_leading(manifest.version))
     try:
@@ -318,15 +320,15 @@ def _drill(
         finished = datetime.now(UTC).replace(microsecond=0)
         failed = Drill(finished, site.place, ok=False, seconds=0.0, said=problem.message)
         message = f"the snapshot is stored, but is not a usable backup: {problem.message}"
-        return manifest.after(failed), (Coded("backup-damaged", message),)
+        return manifest.after(failed), (Finding("backup-damaged", message),)
     except Problem as problem:
         message = f"the snapshot is stored, but has had no test restore: {problem}"
-        return manifest, (Coded("backup-untested", message),)
+        return manifest, (Finding("backup-untested", message),)
     manifest = replace(manifest, content=restored.content).after(drill)
     if drill.ok:
         return manifest, ()
     message = f"the snapshot is stored, but does not match the data of {manifest.node}: {drill.said}"
-    return manifest, (Coded("backup-differs", message),)
+    return manifest, (Finding("backup-differs", message),)
 
 
 def _require_unchanged(snapshot: Path, sha256: str) -> None:
@@ -420,17 +422,19 @@ def _manifest(session: Session, downloaded: DownloadedSnapshot, taken_at: dateti
     )
 
 
-def _disagreement(manifest: Manifest) -> Iterator[Coded]:
+def _disagreement(manifest: Manifest) -> Iterator[Finding]:
     """Say why the backup does not count, or which member differs from it."""
-    repair = "Run `compare`: it shows the keys that differ, and the command that repairs them"
+    repair = run("compare").which("shows the keys that differ, and the command that repairs them")
     objection = manifest.agreement.objection if manifest.agreement else ""
     not_counted = f"the snapshot does not count as a backup, and is restored only by its name; {objection}"
     match manifest.agreement:
         case Agreement(Confirmation.UNCONFIRMED):
-            yield Coded("backup-unconfirmed", f"{not_counted}. `status` shows what brings the quorum back")
+            yield Finding(
+                "backup-unconfirmed", not_counted, see("status").which("shows what brings the quorum back")
+            )
         case Agreement(Confirmation.DISPUTED):
-            yield Coded("data-differs", f"{not_counted}. {repair}")
+            yield Finding("data-differs", not_counted, repair)
         case Agreement(others=differing) if differing:
             names = ", ".join(differing)
             message = f"the data of {names} differs from that of the majority, which this backup holds"
-            yield Coded("data-differs", f"{message}. {repair}")
+            yield Finding("data-differs", message, repair)

@@ -218,6 +218,6 @@ def _notes(
         notes += [
             "the existing certificates keep working, but the CA keys are lost, "
             "so no new certificate can be signed. "
-            f"The hosts do not know which applications have one. {lost_certificates.NEW_KEYS}"
+            f"The hosts do not know which applications have one; {lost_certificates.NEW_KEYS}"
         ]
     return notes

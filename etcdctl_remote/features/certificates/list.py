@@ -52,7 +52,10 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
         cluster.name,
         taken=survey.now,
         rows=(*judge(survey), *certificate_rows.rows(session, survey)),
-        notes=(*_notes(session, generation, store_problem, register_problem), *departed_notes(session)),
+        notes=(
+            *_notes(session, generation, store_problem, register_problem),
+            *map(str, departed_notes(session)),
+        ),
         unreachable=unreachable,
         damaged=store_problem or register_problem,
         leaf_days=0 if pki.external else pki.leaf_days,
@@ -83,7 +86,7 @@ def _former_addresses(session: Session, nodes: Mapping[str, NodeCertificates]) -
     if not any(file.missing_addresses for on_node in nodes.values() for file in on_node.attached_files):
         return ()
     faults = session.observer.address_faults(session.observe(), certificates={})
-    return tuple(f"to fix after the certificates below: {fault.advice}" for fault in faults)
+    return tuple(f"to fix after the certificates below: {fault.finding}" for fault in faults)
 
 
 def _read_register(session: Session, generation: Generation | None) -> tuple[tuple[Issued, ...], str]:
@@ -111,6 +114,6 @@ def _notes(
     elif generation is None:
         yield f"there is no certs/{session.cluster.name} next to the inventory, so the nodes are not compared with it"
     else:
-        yield from (*unfinished_ca_notes(generation), *protection_warnings(session.certs.store()))
+        yield from (*map(str, unfinished_ca_notes(generation)), *protection_warnings(session.certs.store()))
     if register_problem:
         yield f"the register of applications cannot be read: {register_problem}"

@@ -3,21 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.session.connectivity import Connectivity, follow_connections
 from ...engine.session.session import Session
 from ...observed.connectivity import wording
-from ...observed.connectivity.cause import DATA_TOPICS, ConnectionCause
+from ...observed.connectivity.cause import DATA_TOPICS
 from ...observed.connectivity.evidence import Attempt
 from ...observed.connectivity.setup import Port
 from ...observed.diagnosis.member_cause import describe_cause, nodes_with_own_cause
-from ...observed.host.findings import Finding, Grade
+from ...observed.host.findings import CheckResult, Grade
 from ...observed.state import AllLinks, ClusterState
+from ...values.finding import Finding, Trait
+from ...values.fix import see
 from ..unfinished.changes import unfinished_restore
 
 
-def check_attached(session: Session) -> tuple[Finding, ...]:
+def check_attached(session: Session) -> tuple[CheckResult, ...]:
     session.require_a_host()
     links = AllLinks(session.fleet.hosts)  # observe the connections between all members
     state = session.observer.examine(observe_stable(session, dials=links, within=SHORT_SETTLE))
@@ -29,49 +32,53 @@ def check_attached(session: Session) -> tuple[Finding, ...]:
     return (*findings, *_connection_findings(test, explained | {cause.node for cause in causes}))
 
 
-def _reliable_causes(session: Session, state: ClusterState, test: Connectivity) -> list[ConnectionCause]:
+def _reliable_causes(session: Session, state: ClusterState, test: Connectivity) -> list[Finding]:
     """Leave out the causes about data while a restore is unfinished, and warn of that restore instead."""
     for change in unfinished_restore(session, state):
         if change.code == "restore-unfinished":
-            session.ui.warn(change)
+            session.ui.warn(change.sentence)
             return [cause for cause in test.causes if cause.topic not in DATA_TOPICS]
     return list(test.causes)
 
 
-def _finding(test: Connectivity, cause: ConnectionCause) -> Finding:
+def _finding(test: Connectivity, cause: Finding) -> CheckResult:
     """Grade a cause. A fault of the client port may be intended, so it only warns, unless the member lets no client in."""
-    is_fatal = cause.basis.is_decisive and (cause.side is Port.PEER or cause.blocks_clients)
-    grade = Grade.FAIL if is_fatal else Grade.WARN
-    return _port_finding(cause.node, cause.side, grade, test.by_node([cause])[cause.node])
+    is_fatal = cause.basis.is_decisive and cause.has(Trait.PEER_PORT | Trait.BLOCKS_CLIENTS)
+    side = Port.PEER if cause.has(Trait.PEER_PORT) else Port.CLIENT
+    return _port_finding(
+        cause.node, side, Grade.FAIL if is_fatal else Grade.WARN, test.by_node([cause])[cause.node]
+    )
 
 
-def _port_finding(node: str, side: Port, grade: Grade, message: str) -> Finding:
-    return Finding(node, "peers" if side is Port.PEER else "clients", grade, message)
+def _port_finding(node: str, side: Port, grade: Grade, message: str) -> CheckResult:
+    return CheckResult(node, "peers" if side is Port.PEER else "clients", grade, message)
 
 
 def _member_findings(
     session: Session, state: ClusterState, test: Connectivity, explained: set[str]
-) -> Iterator[Finding]:
+) -> Iterator[CheckResult]:
     for name, why in state.unreachable.items():
         if name not in explained:
-            yield Finding(name, "owner" if name in state.foreign_hosts else "ssh", Grade.FAIL, why)
+            yield CheckResult(name, "owner" if name in state.foreign_hosts else "ssh", Grade.FAIL, why)
     for name, host in state.hosts.items():
         if name in explained and not host.health.ok:
-            yield Finding(name, "member", Grade.FAIL, "it does not serve, for a cause that is named here")
+            yield CheckResult(name, "member", Grade.FAIL, "it does not serve, for a cause that is named here")
         elif cause := describe_cause(session.cluster, state, name):
-            yield Finding(name, "member", Grade.FAIL, f"{name} {cause}")
+            yield CheckResult(name, "member", Grade.FAIL, f"{name} {cause}")
         elif host.health.ok:
-            yield Finding(name, "member", Grade.PASS, "it serves")
+            yield CheckResult(name, "member", Grade.PASS, "it serves")
         elif host.may_be_serving:
-            yield Finding(name, "member", Grade.FAIL, f"it could not be asked: {host.endpoint_error}")
+            yield CheckResult(name, "member", Grade.FAIL, f"it could not be asked: {host.endpoint_error}")
         elif not host.unit.running:
-            yield Finding(name, "member", Grade.FAIL, "etcd does not run: see `status`")
+            yield CheckResult(name, "member", Grade.FAIL, "etcd does not run: see `status`")
         else:
-            tested = wording.without_cause(test.evidence, [name])
-            yield Finding(name, "member", Grade.FAIL, tested.with_fix("`status` shows the evidence", ". "))
+            tested = replace(
+                wording.without_cause(test.evidence, [name]), fix=see("status").which("shows the evidence")
+            )
+            yield CheckResult(name, "member", Grade.FAIL, tested.sentence)
 
 
-def _connection_findings(test: Connectivity, with_cause: set[str]) -> Iterator[Finding]:
+def _connection_findings(test: Connectivity, with_cause: set[str]) -> Iterator[CheckResult]:
     """For each port of a member without a known cause, report the connections that failed, or else those that worked."""
     by_port: dict[tuple[str, Port], list[Attempt]] = {}
     for attempt in test.evidence.attempts:

@@ -20,10 +20,11 @@ from ...observed.certificates.handshake_failures import certificate_causes
 from ...observed.certificates.report_model import Survey
 from ...observed.diagnosis.member_cause import describe_cause, find_cause
 from ...observed.diagnosis.other_clusters import describe_cloned_host, describe_other_data
-from ...observed.host.findings import Finding, Grade
+from ...observed.host.findings import CheckResult, Grade
 from ...observed.state import ClusterState
 from ...plan.journal import operator
 from ...remote.lock import beside
+from ...values.finding import Trait
 from ..clients import notes
 from ..clients.state import observe_directories, places_of
 from ..patroni import patroni
@@ -31,7 +32,7 @@ from ..patroni import patroni
 PARTS = 4  # the slow parts of a check: the hosts, the unit, the connections and the disks
 
 
-def check(session: Session) -> tuple[Finding, ...]:
+def check(session: Session) -> tuple[CheckResult, ...]:
     """Run every check on every node and client. An unreachable host is a finding, and the others are still checked."""
     unreachable = tuple(_unreachable_finding(name, problem) for name, problem in session.unreachable.items())
     local_warnings = tuple(_local_warnings(session))
@@ -39,14 +40,14 @@ def check(session: Session) -> tuple[Finding, ...]:
     return (*local_warnings, *unreachable, *on_nodes, *_client_findings(session))
 
 
-def _local_warnings(session: Session) -> Iterator[Finding]:
+def _local_warnings(session: Session) -> Iterator[CheckResult]:
     for line in session.cluster.warnings:
-        yield Finding(LAPTOP, "inventory", Grade.WARN, line)
+        yield CheckResult(LAPTOP, "inventory", Grade.WARN, line)
     if session.access.outdated_parts:
-        yield Finding(LAPTOP, "store", Grade.WARN, "the certificate store is an old copy: see `status`")
+        yield CheckResult(LAPTOP, "store", Grade.WARN, "the certificate store is an old copy: see `status`")
 
 
-def _check_nodes(session: Session) -> tuple[Finding, ...]:
+def _check_nodes(session: Session) -> tuple[CheckResult, ...]:
     """Check the nodes whose address is known: their hosts, their certificates, and the members that are installed."""
     addressed = tuple(node for node in session.cluster.nodes if node.address)
     narrowed = replace(session, cluster=replace(session.cluster, nodes=addressed))
@@ -60,7 +61,8 @@ def _check_nodes(session: Session) -> tuple[Finding, ...]:
     generation = narrowed.certs.readable()
     survey = Survey(narrowed.cluster, generation, on_disk, unreachable={}, now=datetime.now(UTC))
     certificate_faults = [
-        Finding(name, "member", Grade.FAIL, why) for name, why in certificate_causes(survey).items()
+        CheckResult(name, "member", Grade.FAIL, why.sentence)
+        for name, why in certificate_causes(survey).items()
     ]
     examined = narrowed.observer.examine(observe_stable(narrowed, within=SHORT_SETTLE))
     state = narrowed.observer.with_unusable(examined, on_disk)  # certificates that etcd could not load
@@ -69,49 +71,53 @@ def _check_nodes(session: Session) -> tuple[Finding, ...]:
     return (*certificate_faults, *findings, *_member_findings(narrowed.cluster, state))
 
 
-def _member_findings(cluster: ClusterSpec, state: ClusterState) -> Iterator[Finding]:
+def _member_findings(cluster: ClusterSpec, state: ClusterState) -> Iterator[CheckResult]:
     """Report what `status` finds on the host of an installed member. A failure that a deploy prevents is a warning."""
     for name in state.hosts:
         if wrong_data := describe_cloned_host(state, name) or describe_other_data(state, state.hosts[name]):
-            yield Finding(name, "member", Grade.FAIL, f"this host {wrong_data}")
+            yield CheckResult(name, "member", Grade.FAIL, f"this host {wrong_data}")
         elif cause := find_cause(cluster, state, name):
             # `overrides` are settings with which the next start would change the member's identity, membership or data.
-            grade = Grade.WARN if cause.fixed_by_deploy and not state.hosts[name].overrides else Grade.FAIL
-            yield Finding(name, "member", grade, f"{name} {describe_cause(cluster, state, name)}")
+            grade = (
+                Grade.WARN
+                if cause.has(Trait.MENDED_BY_DEPLOY) and not state.hosts[name].overrides
+                else Grade.FAIL
+            )
+            yield CheckResult(name, "member", grade, f"{name} {describe_cause(cluster, state, name)}")
 
 
-def _unreachable_finding(host: str, problem: Problem) -> Finding:
+def _unreachable_finding(host: str, problem: Problem) -> CheckResult:
     kind = "" if isinstance(problem, Unreachable | NotOurs) else f"{type(problem).__name__}: "
     line = f"{kind}{message_without_host(host, problem)}" + (f" → {problem.hint}" if problem.hint else "")
-    return Finding(host, "owner" if isinstance(problem, NotOurs) else "ssh", Grade.FAIL, line)
+    return CheckResult(host, "owner" if isinstance(problem, NotOurs) else "ssh", Grade.FAIL, line)
 
 
-def _client_findings(session: Session) -> Iterator[Finding]:
+def _client_findings(session: Session) -> Iterator[CheckResult]:
     delivered, problems = observe_directories(session)
     for client in session.cluster.clients:
         for place in places_of(client):
             if place in problems:
-                yield Finding(place.host, "client", Grade.FAIL, f"{client.name}: {problems[place]}")
+                yield CheckResult(place.host, "client", Grade.FAIL, f"{client.name}: {problems[place]}")
             elif delivered[place].deleted_mount:  # a container has mounted files that are gone
-                yield Finding(place.host, "client", Grade.WARN, notes.deleted_mount(place))
+                yield CheckResult(place.host, "client", Grade.WARN, notes.deleted_mount(place))
             else:
-                yield Finding(place.host, "client", Grade.PASS, f"{client.name}: {client.to}")
+                yield CheckResult(place.host, "client", Grade.PASS, f"{client.name}: {client.to}")
     yield from _recorded_keys(session)
     yield from _old_patroni(session)
 
 
-def _recorded_keys(session: Session) -> Iterator[Finding]:
+def _recorded_keys(session: Session) -> Iterator[CheckResult]:
     """Fail for each client's host where sudo logs input, and so an uploaded key. The nodes have this check already."""
     fleet, _ = session.client_hosts()
     hosts = {name: host for name, host in fleet.hosts.items() if name not in session.fleet.hosts}
     for name, problem in fleet.spread(hosts, lambda host: host.refuse_recorded()).items():
         if isinstance(problem, Problem):
-            yield Finding(
+            yield CheckResult(
                 name, RECORDED, Grade.FAIL, f"{message_without_host(name, problem)} → {problem.hint}"
             )
 
 
-def _old_patroni(session: Session) -> Iterator[Finding]:
+def _old_patroni(session: Session) -> Iterator[CheckResult]:
     """Report each Patroni that would fail with auth. This is only a warning: a deploy goes on if that danger is accepted."""
     cluster = session.cluster
     if not cluster.auth:
@@ -119,4 +125,4 @@ def _old_patroni(session: Session) -> Iterator[Finding]:
     for name, version in patroni.read_versions(session).items():
         if version:
             for why in patroni.failures(version, cluster.version, debians=cluster.release.from_distribution):
-                yield Finding(name, "client", Grade.WARN, f"Patroni {version} {why}")
+                yield CheckResult(name, "client", Grade.WARN, f"Patroni {version} {why}")

@@ -9,8 +9,8 @@ from ...console.terminal.clean import one_line
 from ...console.terminal.commands import Commands
 from ...console.terminal.style import Paint
 from ...observed.connectivity.tls_rules import name_cas, quote_subject
-from ...observed.diagnosis.finding import Layer
-from ...observed.host.findings import Finding, Grade, document
+from ...observed.host.findings import CheckResult, Grade, document
+from ...values.finding import Layer
 from ...values.quantities import join_words
 from ..applications.check_host import HostReport
 from ..applications.client_port import Api
@@ -115,9 +115,9 @@ class HostText:
 def host_document(report: HostReport) -> dict[str, object]:
     """Return the JSON shape of `check`, plus the structured `findings` that `status` also has."""
     grades = {Layer.CONNECTION: Grade.FAIL, Layer.WARNING: Grade.WARN}
-    checks = [Finding(report.host, "application", Grade.PASS, line) for line in _success_lines(report)]
+    checks = [CheckResult(report.host, "application", Grade.PASS, line) for line in _success_lines(report)]
     for finding in report.findings:
-        checks.append(Finding(report.host, "application", grades[finding.layer], finding.sentence))
+        checks.append(CheckResult(report.host, "application", grades[finding.layer], finding.sentence))
     return {
         **document(checks),
         "findings": findings_document(_blocks(report)),

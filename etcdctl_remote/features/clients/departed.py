@@ -10,6 +10,7 @@ from ...errors import UsageError
 from ...pki import reading
 from ...pki.clients import client_certificates
 from ...pki.clients.issued import Issued, read_register
+from ...values.finding import Finding
 
 
 def departed_certificates(session: Session) -> list[Issued]:
@@ -30,5 +31,5 @@ def leaving_clients(session: Session) -> tuple[ClientSpec, ...]:
     return tuple(client for client in session.cluster.retired_clients if client.name in names)
 
 
-def departed_notes(session: Session) -> tuple[str, ...]:
+def departed_notes(session: Session) -> tuple[Finding, ...]:
     return tuple(client_certificates.departure_notes(departed_certificates(session)))

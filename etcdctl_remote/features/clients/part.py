@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from ...desired.inventory.client_limits import CHOOSE_AUTH, unenforced_limits
+from ...desired.inventory.client_limits import unenforced_limits
 from ...engine import tokens
 from ...engine.change import ChangeRun, Part
 from ...engine.rollout.stability import observe_stable
@@ -110,7 +110,7 @@ def _refuse_unenforced_limits(session: Session) -> None:
     if limits := unenforced_limits(session.cluster):
         state = observe_stable(session)
         if not state.formed or (state.has_quorum and ask_first_member(session, auth_is_on) is False):
-            raise mark_unchanged(Refused(limits, CHOOSE_AUTH))
+            raise mark_unchanged(Refused.of(limits))
 
 
 def _stale_tokens(session: Session) -> Plan:

@@ -5,9 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from functools import reduce
 
-from ...observed.diagnosis.remedies import OURS, Remedy, Wording
+from ...observed.diagnosis.remedies import OURS, Wording
 from ...observed.state import quorum
+from ...values.fix import Fix, run
 from .differences import Difference
 
 Group = tuple[str, ...]  # nodes whose members hold the same data
@@ -93,7 +95,7 @@ def advise(comparison: Comparison) -> str:
         source = serving_majority[0] if serving_majority else comparison.majority[0]
         is_tie = len(serving_majority) == 1 and len(comparison.serving) == 2
         tie = "the running members are one against one. " if is_tie else ""
-        stop_all = comparison.wording.say(Remedy.STOP_ALL)
+        stop_all = comparison.wording.stop()
         return (
             f"{tie}{', '.join(comparison.minority)} cannot be replaced, because the others have no quorum, and etcd may "
             "not start beside a member that differs. To give every member "
@@ -105,18 +107,18 @@ def advise(comparison: Comparison) -> str:
     source = comparison.ahead[0]
     return (
         f"{source} has a higher revision, so it may have writes that the majority has lost. To keep its data, run "
-        f"`backup`, {comparison.wording.say(Remedy.STOP_ALL)}, then {_recover_command(source)}. If the majority is "
+        f"`backup`, {comparison.wording.stop()}, then {_recover_command(source)}. If the majority is "
         f"right, {replacement}"
     )
 
 
 def advise_replacement(comparison: Comparison, names: Group) -> str:
     """Advise replacing these differing members, so that they get the data of the serving majority."""
-    commands = [comparison.wording.say(Remedy.REPLACE, name) for name in names]
+    commands = [comparison.wording.replace(name) for name in names]
     if len(comparison.minority) > 1 and comparison.leader in comparison.minority:
         # A new member copies the leader's data.
-        commands.insert(0, f"`move-leader --to {min(comparison.serving.intersection(comparison.majority))}`")
-    return f"run {', then '.join(commands)} to copy the data from the other members"
+        commands.insert(0, run("move-leader", to=min(comparison.serving.intersection(comparison.majority))))
+    return f"{reduce(Fix.then, commands)} to copy the data from the other members"
 
 
 def _advise_decision(comparison: Comparison) -> str:
@@ -124,17 +126,13 @@ def _advise_decision(comparison: Comparison) -> str:
     sides = [group[0] for group in comparison.groups]
     keys = (difference.key for differences in comparison.keys.values() for difference in differences)
     key = next(filter(_PLAIN_KEY.fullmatch, keys), b"KEY").decode()
-    reads = [
-        comparison.wording.say(Remedy.READ_KEYS, name, keys=key)
-        for name in sides
-        if name in comparison.serving
-    ]
+    reads = [comparison.wording.read_keys(name, key) for name in sides if name in comparison.serving]
     checks = ["look for disk errors with `sudo dmesg` on their hosts"]
     if reads:
-        checks.insert(0, f"check {' and '.join(reads)} against what your application expects")
+        checks.insert(0, f"{reduce(Fix.also, reads)} to compare it with what your application expects")
     return (
         f"decide which data is right: {', and '.join(checks)}. Then give that data to every member, with an outage: "
-        f"{comparison.wording.say(Remedy.STOP_ALL)}, "
+        f"{comparison.wording.stop()}, "
         f"then either {' or '.join(_recover_command(name) for name in sides)}"
     )
 

@@ -32,7 +32,7 @@ class RevisionsPart(Part):
                 raise Failed(
                     Coded("data-differs", f"the plan ran, but {gap.description}"), _advise(plan, gap)
                 )
-            session.ui.warn(gap.advice)
+            session.ui.warn(gap.finding.sentence)
         return Plan("")
 
 
@@ -40,7 +40,7 @@ def _advise(plan: Plan, gap: RevisionGap) -> str:
     """Advise `compare`, or a restore if only new members lack data: another replacement would not help them."""
     joined = {step.target for step in plan.steps if isinstance(step, PromoteMember)}
     if not joined.issuperset(gap.lower):
-        return COMPARE
+        return str(COMPARE)
     return (
         "the leader's log may lack keys that its database has, as after a restore by hand, so every new member lacks "
         "them. To give all members a new log, with an outage, stop the clients, and run `backup`, then "

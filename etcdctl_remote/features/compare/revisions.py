@@ -13,13 +13,14 @@ from typing import TYPE_CHECKING
 
 from ...observed.member.member_state import Endpoint
 from ...remote.fleet import Fleet
-from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import run
 
 if TYPE_CHECKING:
     from ...observed.host.unit_state import Client
     from ...observed.state import ClusterState
 
-COMPARE = "run `compare`, which shows the keys that differ, and the repair"
+COMPARE = run("compare").which("shows the keys that differ, and the repair")
 
 
 @dataclass(frozen=True)
@@ -41,8 +42,8 @@ class RevisionGap:
         return f"the members serve different data (revision {listed})"
 
     @property
-    def advice(self) -> Coded:
-        return Coded("data-differs", f"{self.description}: {COMPARE}")
+    def finding(self) -> Finding:
+        return Finding("data-differs", self.description, COMPARE)
 
 
 def observed_gap(fleet: Fleet, state: ClusterState) -> RevisionGap | None:

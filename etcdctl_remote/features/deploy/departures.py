@@ -78,11 +78,14 @@ def find_departures(session: Session, desired: DesiredState, state: ClusterState
     retired = {client.name for client in desired.cluster.retired_clients}
     to_revoke = [entry for entry in entries if entry.name in retired or not desired.cluster.auth]
     if to_revoke and (why := _why_not_revocable(desired, state)):
-        notes = (*departure_notes(entries), f"this deploy cannot shut out a deleted client, because {why}")
+        notes = (
+            *map(str, departure_notes(entries)),
+            f"this deploy cannot shut out a deleted client, because {why}",
+        )
         return Departures(before, notes=notes)
     targets = tuple(target_of(entry, before, datetime.now(UTC)) for entry in to_revoke)
     staying_valid = (entry for entry in entries if entry not in to_revoke)
-    return Departures(before, targets, tuple(departure_notes(staying_valid)), retired)
+    return Departures(before, targets, tuple(map(str, departure_notes(staying_valid))), retired)
 
 
 def _why_not_revocable(desired: DesiredState, state: ClusterState) -> str:

@@ -170,8 +170,8 @@ def _former_cluster_note(session: Session, desired: DesiredState, state: Cluster
     from .former_backups import backups_note  # noqa: PLC0415 (only a first deploy needs them)
     from .past_destroys import destroyed_note  # noqa: PLC0415
 
-    destroyed = "" if desired.generation.new_authorities else destroyed_note(session, state)
-    return destroyed or backups_note(desired.cluster)
+    destroyed = None if desired.generation.new_authorities else destroyed_note(session, state)
+    return str(destroyed or backups_note(desired.cluster) or "")
 
 
 def with_notes(

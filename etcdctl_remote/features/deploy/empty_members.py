@@ -11,10 +11,11 @@ from collections.abc import Collection
 from ...desired.inventory.abilities import has_start_guard
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.session import Session
-from ...observed.diagnosis.remedies import Remedy, wording_of
+from ...observed.diagnosis.remedies import wording_of
 from ...observed.member.matching import member_of
 from ...observed.state import EMPTY_DATABASE, ClusterState, Data, HostState
-from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import when
 from ..backups.surviving_logs import Survivor, read_logs
 
 
@@ -30,19 +31,16 @@ def find_empty_beside_restored(session: Session, state: ClusterState, nodes: Col
     return [host.node for host in suspects if _is_empty(host, logs.get(host.node))]
 
 
-def describe_empty(name: str) -> Coded:
-    return Coded(
-        "never-started",
-        f"{name} has none of the cluster's data, and the other members may have been restored. Under its old ID, it "
-        "would serve without their keys",
+def describe_empty(cluster: ClusterSpec, state: ClusterState, name: str) -> Finding:
+    """Describe such a member, in words that follow its name."""
+    problem = "has none of the cluster's data, and the other members may have been restored"
+    fix = when(
+        "" if state.has_quorum else "once `start` has started the others",
+        wording_of(cluster, state).replace(name),
     )
-
-
-def advise_empty(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
-    replacement = wording_of(cluster, state).say(Remedy.REPLACE, name)
-    if state.has_quorum:
-        return f"run {replacement}"
-    return f"once `start` has started the others, run {replacement}"
+    return Finding(
+        "never-started", problem, fix, details=("Under its old ID, it would serve without their keys",)
+    )
 
 
 def _may_be_unstarted_founder(cluster: ClusterSpec, state: ClusterState, host: HostState) -> bool:

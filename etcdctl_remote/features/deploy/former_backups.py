@@ -5,12 +5,14 @@ from __future__ import annotations
 from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem
+from ...values.finding import Finding
+from ...values.fix import run
 from ..backups.locations.open import open_backup_store
 from ..backups.stored.listing import read_listing as list_backups
 
 
-def backups_note(cluster: ClusterSpec) -> str:
-    """Mention backups on this computer of a cluster that no host has; empty if there are none."""
+def backups_note(cluster: ClusterSpec) -> Finding | None:
+    """Mention backups on this computer of a cluster that no host has; None if there are none."""
     for place in cluster.backup.to:
         if is_address(place):  # a URL, not a folder on this computer
             continue
@@ -20,9 +22,9 @@ def backups_note(cluster: ClusterSpec) -> str:
             continue
         if manifests:  # the newest first; `latest` chooses only among tested backups, which count
             name = "latest" if any(manifest.counts for manifest in manifests) else manifests[0].name
-            return (
-                f"{place} has backups of {cluster.name}, the newest from {manifests[0].taken_at:%Y-%m-%d %H:%M} UTC: "
-                f"`restore --from {name}` restores one (`backup.list` shows them), while `deploy` creates an empty "
-                "cluster"
+            problem = f"{place} has backups of {cluster.name}, the newest from {manifests[0].taken_at:%Y-%m-%d %H:%M} UTC"
+            restore = run("restore", from_=name).remark("to restore one (`backup.list` shows them)")
+            return Finding(
+                "backups-exist", problem, restore.or_else(run("deploy").which("creates an empty cluster"))
             )
-    return ""
+    return None

@@ -14,6 +14,8 @@ from ...engine.session.ownership import identity_of
 from ...engine.session.session import Session
 from ...observed.state import ClusterState, Data, quorum
 from ...remote.host import Command, Host
+from ...values.finding import Finding, anywhere
+from ...values.fix import run
 
 Moved = Mapping[str, Mapping[str, Identity]]
 """The identity of the member whose data was moved aside, by node and then by date."""
@@ -92,15 +94,15 @@ def destroys(cluster: ClusterSpec, state: ClusterState, moved: Moved) -> Iterato
             yield PastDestroy(date, int(cluster_id, 16), aside, in_place)
 
 
-def destroyed_note(session: Session, state: ClusterState) -> str:
-    """Point to `destroy --undo` if the hosts have the data of a destroyed cluster; empty if they have none."""
+def destroyed_note(session: Session, state: ClusterState) -> Finding | None:
+    """Point to `destroy --undo` if the hosts have the data of a destroyed cluster; None if they have none."""
     last = next(destroys(session.cluster, state, read_moved_data(session)), None)
     if last is None:
-        return ""
-    return (
-        f"{session.cluster.name} was destroyed ({last.date} UTC), and its data lies moved aside: `destroy --undo` brings "
-        "it back with all its writes, while `deploy` creates an empty cluster"
-    )
+        return None
+    problem = f"{session.cluster.name} was destroyed ({last.date} UTC), and its data lies moved aside"
+    undo = run("destroy", undo=True).which("brings it back with all its writes")
+    fix = undo.or_else(run("deploy").which("creates an empty cluster"))
+    return Finding("destroyed", problem, fix, explains=anywhere("not-installed"))
 
 
 def read_moved(cluster: ClusterSpec, host: Host) -> dict[str, Identity]:

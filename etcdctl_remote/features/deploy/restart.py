@@ -114,7 +114,7 @@ def _together(installation: Installation, state: ClusterState, due: Sequence[str
 
 def _refuse_unasked(state: ClusterState) -> None:
     if split := describe_split(state):
-        raise mark_unchanged(Refused(Coded("several-clusters", split), "`status` shows each side"))
+        raise mark_unchanged(Refused(split.sentence, "`status` shows each side"))
     if unasked := _unasked_members(state):
         message = Coded("quorum-unknown", "some members run, and could not be asked whether they serve")
         hint = "fix the problem shown for each host, or restart one member after the other by hand"
@@ -157,7 +157,7 @@ def refuse_unfit(
     reasons: dict[str, str] = {}
     for name in nodes:
         if name in unfinished and member_of(cluster, state, cluster.node(name)) is None:
-            reasons[name] = unfinished[name]
+            reasons[name] = unfinished[name].sentence
         elif why := _why_unfit(cluster, state.hosts[name], may_be_stopped=name in may_be_stopped):
             reasons[name] = why
     if reasons:

@@ -17,7 +17,7 @@ from ...plan.unsafe_starts import hosts_to_start
 from ...values.codes import Coded
 from ..backups.newer_data import outvoted_members
 from ..backups.surviving_logs import read_logs
-from .empty_members import advise_empty, describe_empty, find_empty_beside_restored
+from .empty_members import describe_empty, find_empty_beside_restored
 
 
 def refuse_diverging_start(session: Session, state: ClusterState, plan: Plan) -> None:
@@ -28,9 +28,7 @@ def refuse_diverging_start(session: Session, state: ClusterState, plan: Plan) ->
 
 def refuse_empty(session: Session, state: ClusterState, empty: list[str]) -> None:
     if empty:
-        raise mark_unchanged(
-            Refused(describe_empty(empty[0]), advise_empty(session.cluster, state, empty[0]))
-        )
+        raise mark_unchanged(Refused.of(describe_empty(session.cluster, state, empty[0]).of(empty[0])))
 
 
 def refuse_outvoting(session: Session, state: ClusterState) -> None:

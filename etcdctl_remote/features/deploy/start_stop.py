@@ -39,7 +39,7 @@ from ...values.codes import code_of
 from ...values.dangers import Circumstance, Danger
 from ..backups.copy_survey import rank_if_in_doubt
 from ..backups.newer_records import newer_records
-from .empty_members import advise_empty, describe_empty, find_empty_beside_restored
+from .empty_members import describe_empty, find_empty_beside_restored
 from .end_restore import refuse_half_swapped, with_restore_ended
 from .never_ran import never_ran
 from .start_refusals import refuse_empty, refuse_outvoting
@@ -86,9 +86,7 @@ def _hold_back(session: Session, state: ClusterState, to_start: set[str]) -> dic
         refuse_empty(session, state, empty)
         return {}
     reasons = dict.fromkeys(newer, "it has writes that the other members lack: see `status`")
-    return reasons | {
-        name: f"{describe_empty('it')}: {advise_empty(session.cluster, state, name)}" for name in empty
-    }
+    return reasons | {name: describe_empty(session.cluster, state, name).of("it").sentence for name in empty}
 
 
 def plan_whole_start(
@@ -170,7 +168,7 @@ def plan_start(
     notes = [
         _left_out_note(name, why, state, runs=name in still_voting) for name, why in sorted(left_out.items())
     ]
-    notes += [f"{name} {why}" for name in down if (why := describe_cause(cluster, state, name))]
+    notes += [f"{name} {cause}" for name in down if (cause := describe_cause(cluster, state, name))]
     notes += [f"{name} has never run, and starts as a new member" for name in down if name in new]
     unhealthy = []
     if not down:  # there is nothing to start, so say why a running member does not serve
@@ -253,12 +251,12 @@ def _why_not_to_start(state: ClusterState, host: HostState) -> str:
     An obstacle that only makes the start fail does not count: the attempt is harmless, and its error explains the cause.
     """
     if clone := describe_cloned_host(state, host.node):
-        return clone
+        return clone.sentence
     if host.unit.enabled == "masked":
         return describe_masked(host)
     if host.overrides and (host.unit.stray or not host.unit.running):
         return str(host.overrides[0])
-    return hidden_data(host)
+    return str(hidden_data(host) or "")
 
 
 def _why_unsafe(cluster: ClusterSpec, state: ClusterState, host: HostState, token: str | None) -> str:
@@ -275,19 +273,19 @@ def _why_unsafe(cluster: ClusterSpec, state: ClusterState, host: HostState, toke
         return "the host has data, but this cluster's etcd is not installed: `deploy` installs it, or shows what to do"
     if not may_change(cluster, host, token):
         return f"the etcd installed there does not belong to {cluster.name}"
-    return describe_other_data(state, host)
+    return str(describe_other_data(state, host) or "")
 
 
 def _advise_without_data(cluster: ClusterSpec, state: ClusterState, host: HostState, missing: str) -> str:
     """Complete the description of the `missing` data with what to do instead of starting the member."""
     in_member_list = any(member.name == host.node and member.started for member in state.members)
     if host.marker is None and in_member_list:
-        fix = wording_of(cluster, state).say(Remedy.REPLACE, host.node)
-        return f"{missing}, but it is in the member list: run {fix}"
+        fix = wording_of(cluster, state).replace(host.node)
+        return f"{missing}, but it is in the member list: {fix}"
     if host.marker is None and allows(cluster, "deploy"):
         return f"etcd {'was never ready' if host.installed else 'is not installed'} there, and {missing}: run `deploy`"
     if state.voter_count(len(cluster.nodes)) == 1:
-        return f"{missing}. {data_loss.NEVER_START} {data_loss.advise_recovery(state)}"
+        return f"{missing}; {data_loss.never_start(data_loss.advise_recovery(state))}"
     return f"{missing}: a member without its data must be replaced, never started ({data_loss.GUIDE})"
 
 
@@ -336,6 +334,6 @@ def _refuse_without_data(cluster: ClusterSpec, state: ClusterState) -> None:
     )
     raise Refused(
         f"{', '.join(sorted(without_data))} would not start again after a stop{consequence}; nothing was changed",
-        f"run {data_loss.rescue_commands(cluster, state, min(without_data))}. {BY_HAND}",
+        f"{data_loss.rescue_commands(cluster, state, min(without_data))}. {BY_HAND}",
         {name: f"is running, but {missing}" for name, missing in without_data.items()},
     )

@@ -112,7 +112,7 @@ def diagnose(session: Session, since: int) -> Findings:
     evidence = Evidence(session.cluster, members, time.time() - since, time.time())
     gaps += _grouped_gaps(evidence, down)
     found_causes = with_outages(session.cluster, state, [*_failed_writes(session, state), *causes(evidence)])
-    told_to_stop = await_result("the signals that etcd received", finding_signals, otherwise={})
+    told_to_stop = await_result("the signals that etcd received", finding_signals, otherwise=[])
     found_causes = with_stop_signals(found_causes, told_to_stop)
     return Findings(evidence, tuple(timeline(evidence)), tuple(found_causes), tuple(gaps), down)
 
@@ -120,7 +120,7 @@ def diagnose(session: Session, since: int) -> Findings:
 def _failed_writes(session: Session, state: ClusterState) -> Iterator[FoundCause]:
     """Test writes through the members. Call this after the samples, which would otherwise measure the test writes."""
     for fault in write_faults(session, state):
-        yield FoundCause(NO_WRITES, fault.node, Sign(fault.symptom, fault.fix))
+        yield FoundCause(NO_WRITES, fault.node, Sign(fault.description, str(fault.fix)))
 
 
 def _sample_hosts(session: Session, host: Host) -> Samples:

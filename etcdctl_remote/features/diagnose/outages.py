@@ -5,18 +5,18 @@ The advice is left to `status`, which also knows the certificates and any unfini
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 
 from ...desired.inventory.model import ClusterSpec
 from ...observed.diagnosis.faults import member_of_row
-from ...observed.diagnosis.remedies import Remedy, wording_of
+from ...observed.diagnosis.remedies import wording_of
 from ...observed.health import StatusRow
 from ...observed.host.unit_state import YOUNG, UnitState
 from ...observed.member.alarms import active_alarms
 from ...observed.rows import outside_code, rows
 from ...observed.state import ClusterState
+from ...values.finding import Finding
 from ...values.quantities import pluralize
-from ..status.signal_rules import ToldToStop
 from .rules import CauseKind, FoundCause, Sign
 
 STOPPED = CauseKind("stopped", "a stopped member")
@@ -45,16 +45,15 @@ def with_outages(cluster: ClusterSpec, state: ClusterState, slow: Sequence[Found
     ]
 
 
-def with_stop_signals(
-    causes: Sequence[FoundCause], told_to_stop: Mapping[str, ToldToStop]
-) -> list[FoundCause]:
+def with_stop_signals(causes: Sequence[FoundCause], told_to_stop: Sequence[Finding]) -> list[FoundCause]:
     """List first the members that a signal told to stop. Drop `CRASHING` for them: systemd counts both restarts alike."""
+    stopped = {finding.node for finding in told_to_stop}
     return [
         *(
-            FoundCause(TOLD_TO_STOP, node, Sign(f"etcd {finding.symptom}", finding.fix))
-            for node, finding in told_to_stop.items()
+            FoundCause(TOLD_TO_STOP, each.node, Sign(each.description, str(each.fix)))
+            for each in told_to_stop
         ),
-        *(cause for cause in causes if not (cause.node in told_to_stop and cause.rule is CRASHING)),
+        *(cause for cause in causes if not (cause.node in stopped and cause.rule is CRASHING)),
     ]
 
 
@@ -65,11 +64,11 @@ def _outages(cluster: ClusterSpec, state: ClusterState) -> Iterator[FoundCause]:
         joined = member_of_row(state, row) or not state.members or (row.node in state.installed)
         if row.node and joined and (outage := _outage(state, row)):
             cause, description = outage
-            how_to_start = wording_of(cluster, state).say(Remedy.START, row.node)
+            how_to_start = wording_of(cluster, state).start(row.node)
             advice = f"; if it was only stopped, {how_to_start}" if cause is STOPPED else ""
             yield FoundCause(cause, row.node, Sign(description, f"`status` says why, and what to do{advice}"))
     for alarm in active_alarms(state, members):
-        yield FoundCause(ALARM, alarm.who, Sign(f"{alarm.kind} is active", alarm.fix))
+        yield FoundCause(ALARM, alarm.who, Sign(f"{alarm.kind} is active", alarm.advice))
 
 
 def _outage(state: ClusterState, row: StatusRow) -> tuple[CauseKind, str] | None:

@@ -6,10 +6,10 @@ from collections.abc import Iterable, Iterator
 
 from ...errors import Problem
 from ...observed.certificates.report_model import APPLICATION, MILD, CertReport, Flaw, Row, Validity
-from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings
 from ...pki.reasons import needs_attention
 from ...plan.step import Plan
-from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import Fix, by_hand, run, see
 from ...values.quantities import age
 from ..backups.list import Listings, StoreListing
 from ..backups.stored.losses import advise_lost_keys
@@ -23,38 +23,38 @@ HARMLESS = frozenset({
 """The advice of `status` that is no reason for a mail every hour, while the cluster is healthy."""
 
 
-def as_findings(advice: Iterable[Coded]) -> list[StatusFinding]:
-    return seen_findings(Layer.WARNING, advice)
-
-
-def describe_failure(work: str, problem: Problem) -> Coded:
+def describe_failure(work: str, problem: Problem) -> Finding:
     hosts = "".join(f"; {host}: {text}" for host, text in problem.hosts.items())
-    failure = Coded(problem.code, f"{work} failed: {problem.message}{hosts}")
-    return failure.with_fix(problem.hint) if problem.hint else failure
+    return Finding(problem.code, f"{work} failed: {problem.message}{hosts}", by_hand(problem.hint))
 
 
-def about_health(status: Status) -> list[StatusFinding]:
+def about_health(status: Status) -> list[Finding]:
     """Take the findings of `status`, except on certificates that are only due: `about_certificates` judges those."""
-    findings = [finding for finding in status.findings if finding.advice.code != "certificate-expiring"]
-    serious = [finding for finding in findings if finding.advice.code not in HARMLESS]
+    findings = [finding for finding in status.findings if finding.code != "certificate-expiring"]
+    serious = [finding for finding in findings if finding.code not in HARMLESS]
     if status.state == "healthy":
         return serious
-    state = Coded("unhealthy", f"{status.cluster} is {status.state}").with_fix("see `status`", ": ")
-    return findings if serious else [*as_findings([state]), *findings]
+    state = Finding("unhealthy", f"{status.cluster} is {status.state}", see("status"))
+    return findings if serious else [state, *findings]
 
 
-def about_renewal(plan: Plan) -> Iterator[Coded]:
+def about_renewal(plan: Plan) -> Iterator[Finding]:
     if plan.incomplete:
         warnings = (note for note in plan.notes if isinstance(note, str) or note.kind != "fact")
         reasons = "".join(f"; {note}" for note in warnings)
-        problem = Coded("renewal-incomplete", f"the renewal is incomplete{reasons}")
-        yield problem.with_fix("remove the cause, then run `rotate-certs`", ". ")
+        yield Finding(
+            "renewal-incomplete", f"the renewal is incomplete{reasons}", _after_repair("rotate-certs")
+        )
 
 
-def about_certificates(report: CertReport, status: Status | None) -> Iterator[Coded]:
+def _after_repair(task: str) -> Fix:
+    return by_hand("remove the cause").then(run(task))
+
+
+def about_certificates(report: CertReport, status: Status | None) -> Iterator[Finding]:
     """Name wrong certificates and those that end soon, with one finding for each kind of flaw and its fix."""
     if report.damaged:
-        yield Coded("wrong-certificate", f"the certificate store cannot be read: {report.damaged}")
+        yield Finding("wrong-certificate", f"the certificate store cannot be read: {report.damaged}")
     explained = bool(status and status.state != "healthy")  # `status` says why a member shows none
     rows_by_flaw: dict[tuple[Validity, str], list[Row]] = {}
     for row in report.rows:
@@ -62,11 +62,12 @@ def about_certificates(report: CertReport, status: Status | None) -> Iterator[Co
             continue
         if flaw := _urgent_flaw(row, report):
             rows_by_flaw.setdefault((flaw.verdict, flaw.fix), []).append(row)
-    for (verdict, fix), rows in rows_by_flaw.items():
+    for (verdict, _), rows in rows_by_flaw.items():
         first = min(rows, key=lambda row: row.days or 0)
-        symptom = next(flaw.symptom for flaw in first.faults if flaw.verdict is verdict)
-        problem = _with_code(verdict, f"{_names(rows)}: {symptom}")
-        yield problem.with_fix(fix) if fix else problem
+        flaw = next(flaw for flaw in first.faults if flaw.verdict is verdict)
+        yield flaw.finding(
+            _names(rows), other_code="not-checked" if verdict is Validity.NOT_SEEN else "wrong-certificate"
+        )
 
 
 def _urgent_flaw(row: Row, report: CertReport) -> Flaw | None:
@@ -85,26 +86,16 @@ def _names(rows: Iterable[Row]) -> str:
     return ", ".join((*cas, *leaves))
 
 
-def _with_code(verdict: Validity, problem: str) -> Coded:
-    match verdict:
-        case Validity.EXPIRING:
-            return Coded("certificate-expiring", problem)
-        case Validity.EXPIRED:
-            return Coded("certificate-expired", problem)
-        case Validity.NOT_SEEN:
-            return Coded("not-checked", problem)
-        case _:
-            return Coded("wrong-certificate", problem)
-
-
-def about_created_folders(folders: Iterable[str]) -> Iterator[Coded]:
+def about_created_folders(folders: Iterable[str]) -> Iterator[Finding]:
     """Name the locations that were missing, although this is not the first backup."""
     for folder in folders:
-        problem = Coded("disk-unmounted", f"the backup location {folder} was missing, and was created")
-        yield problem.with_fix("If you expected a disk or share there, it is not mounted", ". ")
+        problem = f"the backup location {folder} was missing, and was created"
+        yield Finding(
+            "disk-unmounted", problem, details=("If you expected a disk or share there, it is not mounted",)
+        )
 
 
-def about_backups(listings: Listings, *, backup_follows: bool) -> Iterator[Coded]:
+def about_backups(listings: Listings, *, backup_follows: bool) -> Iterator[Finding]:
     """Judge each location. `backup_follows` is for a dry run, whose real run would end the lateness."""
     for place in listings.places:
         if place.problem:
@@ -115,6 +106,6 @@ def about_backups(listings: Listings, *, backup_follows: bool) -> Iterator[Coded
         yield advise_lost_keys(lost_keys)
 
 
-def _describe_late(listings: Listings, place: StoreListing) -> Coded:
+def _describe_late(listings: Listings, place: StoreListing) -> Finding:
     problem = f"{place.url} has no drilled backup of the last {age(listings.max_age)}"
-    return Coded("backup-late", problem).with_fix("remove the cause, then run `backup`", ": ")
+    return Finding("backup-late", problem, _after_repair("backup"))

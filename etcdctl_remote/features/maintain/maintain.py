@@ -25,10 +25,10 @@ from ...engine.session.session import Session
 from ...errors import Locked, Problem, Refused
 from ...local.background import start_in_background
 from ...observed.certificates.report_model import CertReport
-from ...observed.diagnosis.finding import StatusFinding
 from ...plan.permit import dangers, stops
 from ...plan.step import Plan
 from ...values.codes import Coded
+from ...values.finding import Finding
 from ..backups import list as backups
 from ..backups.known import has_stored_before
 from ..backups.list import Listings, StoreListing
@@ -68,10 +68,7 @@ class Report:
     renewal: Plan | None = None
     renewal_waits: bool = False
     """Whether another run held the lock."""
-    findings: list[StatusFinding] = field(default_factory=list)
-
-    def add(self, advice: Iterable[Coded]) -> None:
-        self.findings += findings.as_findings(advice)
+    findings: list[Finding] = field(default_factory=list)
 
     @contextmanager
     def attempt(self, work: str) -> Iterator[None]:
@@ -79,7 +76,7 @@ class Report:
         try:
             yield
         except Problem as problem:
-            self.add([findings.describe_failure(work, problem)])
+            self.findings.append(findings.describe_failure(work, problem))
 
 
 @dataclass
@@ -91,13 +88,13 @@ class _Look:
     renewal_due: bool = False
     failure: Problem | None = None
 
-    def findings(self) -> Iterator[StatusFinding]:
+    def findings(self) -> Iterator[Finding]:
         if self.failure:
-            yield from findings.as_findings([findings.describe_failure("the check", self.failure)])
+            yield findings.describe_failure("the check", self.failure)
         if self.status:
             yield from findings.about_health(self.status)
         if self.status and self.certificates:  # without a status, no host has answered
-            yield from findings.as_findings(findings.about_certificates(self.certificates, self.status))
+            yield from findings.about_certificates(self.certificates, self.status)
 
 
 def maintain(cluster: ClusterSpec, run: Procedures, metrics_file: Path | None, *, dry_run: bool) -> Report:
@@ -122,7 +119,7 @@ def maintain(cluster: ClusterSpec, run: Procedures, metrics_file: Path | None, *
         look = look if dry_run or report.renewal_waits else _look(run)
 
     report.findings[:0] = look.findings()
-    report.add(findings.about_backups(listings, backup_follows=dry_run and report.backup_due))
+    report.findings.extend(findings.about_backups(listings, backup_follows=dry_run and report.backup_due))
     if metrics_file and not dry_run:
         with report.attempt("writing the metrics"):
             of_certificates = metrics.exposition(look.certificates) if look.certificates else ""
@@ -178,16 +175,16 @@ def _back_up(cluster: ClusterSpec, report: Report, run: Procedures) -> None:
     with report.attempt("the backup"):
         saved = run.back_up()
         report.backup = saved.manifest.name if saved.stored_in else ""
-        report.add(saved.problems)
+        report.findings.extend(saved.problems)
         if expects_folders:
-            report.add(findings.about_created_folders(saved.created_folders))
+            report.findings.extend(findings.about_created_folders(saved.created_folders))
 
 
 def _prune(report: Report, run: Procedures) -> None:
     with report.attempt("pruning"):
         deleted, problems = run.prune()
         report.deleted += deleted
-        report.add(findings.describe_failure("pruning", problem) for problem in problems)
+        report.findings.extend(findings.describe_failure("pruning", problem) for problem in problems)
 
 
 def _renew(report: Report, run: Procedures) -> None:
@@ -200,4 +197,4 @@ def _renew(report: Report, run: Procedures) -> None:
         if report.dry_run:  # the real run refuses in place of its question
             refuse_harm(plan)
         report.renewal = plan
-        report.add(findings.about_renewal(plan))
+        report.findings.extend(findings.about_renewal(plan))

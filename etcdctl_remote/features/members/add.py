@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from functools import partial
+from functools import partial, reduce
 
 from ...desired.inventory.model import ClusterSpec
 from ...engine.confirmation import confirm_and_execute
@@ -32,6 +32,7 @@ from ...observed.diagnosis.vacancies import vacancies
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState, HostState
 from ...plan.step import Plan, Stage
+from ...values.fix import Fix
 from ..auth import node_users
 from ..compare.refusals import refuse_different
 from . import initial_cluster, new_hosts
@@ -128,7 +129,7 @@ def _refuse_while_voter_lost(desired: DesiredState, state: ClusterState, names: 
     if commands and (reason := why_not_addable(desired.cluster, desired.cluster.node(new_nodes[0]), state)):
         raise Refused(
             f"{new_nodes[0]} cannot be added: {reason}; nothing was changed",
-            f"if that host is lost for good, run {', then '.join(commands)}; otherwise bring it back first",
+            f"if that host is lost for good, {reduce(Fix.then, commands)}; otherwise bring it back first",
         )
 
 

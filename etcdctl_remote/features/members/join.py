@@ -19,7 +19,7 @@ from ...engine.rollout.desired_state import DesiredState, as_paths
 from ...engine.rollout.first_start import failing_first_starts, set_aside_stages, started_without_log
 from ...engine.rollout.install import install_steps
 from ...engine.rollout.trials.new_settings import first_trial_start
-from ...observed.diagnosis.remedies import Remedy, wording_of
+from ...observed.diagnosis.remedies import wording_of
 from ...observed.health import LAG
 from ...observed.member.matching import member_at_url, own_peer_url
 from ...observed.member.member_state import Member
@@ -210,7 +210,7 @@ def why_not_addable(
         if blocker.learner:
             return (
                 f"{blocker_name} is a learner, and etcd has only one at a time: "
-                f"run {_ways_to_end_join(cluster, state, blocker)} before you add {node.name}"
+                f"{_ways_to_end_join(cluster, state, blocker)} before you add {node.name}"
             )
         return (
             f"{blocker_name} has an unusable peer URL in the member list, and a new member needs all peer URLs: "
@@ -226,10 +226,10 @@ def _ways_to_end_join(cluster: ClusterSpec, state: ClusterState, learner: Member
     """Name the command that finishes a learner's join, and the one that cancels it."""
     node = membership.nodes_by_id(cluster, state).get(learner.id)
     if node is None:
-        return f"`remove-node --name {learner.name or f'{learner.id:x}'}`"
+        return f"run `remove-node --name {learner.name or f'{learner.id:x}'}`"
     if not allows(cluster, "add-node"):
-        return wording_of(cluster, state).say(Remedy.REPLACE, node.name)
-    return f"`{pending_change.command_to_join(state, node.name)}` (or `remove-node --name {node.name}`)"
+        return str(wording_of(cluster, state).replace(node.name))
+    return f"run `{pending_change.command_to_join(state, node.name)}` (or `remove-node --name {node.name}`)"
 
 
 def _why_too_few(state: ClusterState) -> str | None:

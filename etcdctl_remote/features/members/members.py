@@ -17,6 +17,7 @@ from ...observed.member.matching import peer_url
 from ...observed.member.member_state import Member
 from ...observed.rows import rows
 from ...observed.state import ClusterState
+from ...values.finding import sentences
 from ..team.inventory_check import moved_elsewhere
 
 Role = Literal["leader", "voter", "learner", "unstarted", "ghost", "not a member"]
@@ -54,7 +55,7 @@ def members(session: Session) -> Members:
     paths = dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,))  # the note of an unfinished change
     state = session.observer.examine(observe_stable(session, paths, within=SHORT_SETTLE))
     make_rows = _rows_with_pending_advice if state.members else _unconfirmed_rows
-    moved = moved_elsewhere(session)
+    moved = sentences(moved_elsewhere(session))
     member_rows = tuple(
         replace(row, fix=moved.get(row.node or "", row.fix)) for row in make_rows(session.cluster, state)
     )
@@ -76,7 +77,7 @@ def _unconfirmed_rows(cluster: ClusterSpec, state: ClusterState) -> Iterator[Mem
 
 def _rows_with_pending_advice(cluster: ClusterSpec, state: ClusterState) -> Iterator[MemberRow]:
     """List the rows, with the advice to finish an interrupted removal or replacement. The usual advice could undo it."""
-    pending = pending_change.advice(cluster, state)
+    pending = sentences(pending_change.advice(cluster, state))
     return (replace(row, fix=pending.get(row.node or "", row.fix)) for row in _rows(cluster, state))
 
 
@@ -84,7 +85,7 @@ def _rows(cluster: ClusterSpec, state: ClusterState) -> Iterator[MemberRow]:
     """List the inventory's nodes in order, then members that are not in it, each with its first fault."""
     faults = diagnose(cluster, state)
     for row in rows(cluster, state, cert_days={}):
-        fix = next((fault.advice for fault in faults if fault.row == row), "")
+        fix = next((fault.finding.sentence for fault in faults if fault.row == row), "")
         if member := member_of_row(state, row):
             yield _row_of(member, _role(row, member), row.node, fix)
         else:

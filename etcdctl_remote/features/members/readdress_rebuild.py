@@ -100,7 +100,7 @@ def _choose_survivor(survey: CopySurvey) -> Choice:
     if best.damaged:
         raise Refused(
             f"{best.name} has the newest data, but its files are damaged; nothing was changed",
-            f"run {command_for(best)}, which salvages that data, and rebuilds the cluster at the new addresses",
+            f"{command_for(best)}, which salvages that data, and rebuilds the cluster at the new addresses",
         )
     return Choice(survey.logs, agreeing_log(survey, best))
 
@@ -121,5 +121,5 @@ def _refuse_minority(survey: CopySurvey, best: DataCopy) -> None:
     if intact < quorum(size):
         raise Refused(
             f"only {intact} of {size} members of {cluster.name} have their data; nothing was changed",
-            f"run {command_for(best)}: {best.name} has the newest data that is left, and later writes may be lost",
+            f"{command_for(best)}: {best.name} has the newest data that is left, and later writes may be lost",
         )

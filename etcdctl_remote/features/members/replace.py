@@ -116,7 +116,7 @@ def refuse(hosts: MemberHosts, state: ClusterState, change: Replacement) -> None
     if not change.old.remaining_members(state.voters):
         fix = f"first add another node with `add-node`, then run `remove-node --name {old}`"
         if old in state.hosts and runs_without_data(cluster, state.hosts[old]):
-            fix = f"run {rescue_commands(cluster, state, old)}"
+            fix = str(rescue_commands(cluster, state, old))
         raise Refused(f"{old} is the only voter of {cluster.name}; nothing was changed", fix)
     if not (change.same_host or change.resumed) and is_started_voter(cluster, state, change.new):
         raise Refused(

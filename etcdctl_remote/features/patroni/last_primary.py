@@ -10,6 +10,8 @@ from dataclasses import dataclass
 
 from ...observed.clients.patroni import LEADER, STATUS, SYNC, PatroniScope, document, position
 from ...values import untrusted
+from ...values.finding import Finding
+from ...values.fix import NO_FIX, Fix, on_host, run, steps, when
 from .record import PauseRecord
 
 
@@ -94,31 +96,37 @@ def _may_have_led(scope: PatroniScope, name: bytes) -> bool:
     return not streams and leader in (None, name.decode(errors="replace"))
 
 
-def describe(scope: PatroniScope, record: PauseRecord) -> str:
+def describe(scope: PatroniScope, record: PauseRecord, problem: str) -> Finding:
     """Name the last primary, say what keeps it from leading, and give the commands that end the pause."""
     if scope.has_one_leader:
-        return (
-            f"{untrusted.key(scope.value(LEADER))} is the primary. Run `start`, which ends the pause as soon as that "
-            "server's Patroni reaches etcd"
+        fix = run("start").which("ends the pause as soon as that server's Patroni reaches etcd")
+        return Finding(
+            "patroni-paused", f"{problem}: {untrusted.key(scope.value(LEADER))} is the primary", fix
         )
     choice = candidate(scope, record)
     if name := untrusted.key(choice.name):
-        return (
-            f"the last primary, {name}, does not lead, so PostgreSQL takes no writes. Run `start`, which promotes it and "
-            f"ends the pause; or `patronictl failover --candidate {name}`, then `patronictl resume`"
+        problem += f": the last primary, {name}, does not lead, so PostgreSQL takes no writes"
+        return Finding(
+            "patroni-paused",
+            problem,
+            run("start").which("promotes it and ends the pause").or_else(_fail_over(name)),
         )
-    advice = [
-        f"{choice.doubt}, so no member is promoted",
-        _last_known(scope, record),
+    resume = when("once `patronictl list` shows every member running", run("start").which("ends the pause"))
+    fix = steps(
         *_remedies(scope, choice),
-    ]
-    if choice.awaits_member:
-        advice.append("Once `patronictl list` shows every member running, run `start`, which ends the pause")
-    advice.append(
-        "To choose the primary yourself, and lose any commits that it lacks, run "
-        "`patronictl failover --candidate MEMBER`, then `patronictl resume`"
+        resume if choice.awaits_member else NO_FIX,
+        when("to choose the primary yourself, and lose any commits that it lacks", _fail_over("MEMBER")),
     )
-    return ". ".join(advice)
+    return Finding(
+        "patroni-paused",
+        f"{problem}: {choice.doubt}, so no member is promoted",
+        fix,
+        (_last_known(scope, record),),
+    )
+
+
+def _fail_over(member: str) -> Fix:
+    return on_host("", f"patronictl failover --candidate {member}").then(on_host("", "patronictl resume"))
 
 
 def describe_wait(scope: PatroniScope, record: PauseRecord) -> str:
@@ -129,14 +137,14 @@ def describe_wait(scope: PatroniScope, record: PauseRecord) -> str:
     choice = candidate(scope, record)
     if choice.name:
         return f"{untrusted.key(choice.name)} is not promoted yet"
-    return ". ".join((choice.doubt, *_remedies(scope, choice)))
+    return str(steps(choice.doubt, *_remedies(scope, choice)))
 
 
 def _remedies(scope: PatroniScope, choice: Promotion) -> Iterator[str]:
     if len(scope.primaries) > 1:
-        yield "Each of them takes writes: first stop PostgreSQL on all but one"
+        yield "first stop PostgreSQL on all but one, because each of them takes writes"
     if choice.awaits_member:
-        yield "If Patroni is stopped there, start it; `patronictl restart SCOPE MEMBER` starts a stopped PostgreSQL"
+        yield "if Patroni is stopped there, start it; `patronictl restart SCOPE MEMBER` starts a stopped PostgreSQL"
 
 
 def _last_known(scope: PatroniScope, record: PauseRecord) -> str:

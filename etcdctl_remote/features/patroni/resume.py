@@ -34,6 +34,7 @@ from ...plan.step import Note, Plan
 from ...plan.steps.keys import write_unchanged
 from ...values import untrusted
 from ...values.codes import Coded
+from ...values.finding import Finding
 from .last_primary import candidate, describe, describe_wait
 from .patroni import ask
 from .record import PauseRecord, config_key, delete_record, paused_by_us, read_records
@@ -59,7 +60,7 @@ def resume(session: Session) -> Plan:
     remaining = _end_pauses(session, records, paused)
     _delete_records(session, records.keys() - remaining.keys())
     notes = tuple(
-        Coded("patroni-paused", f"{scope} is STILL PAUSED: {describe(scope, records[prefix])}")
+        describe(scope, records[prefix], f"{scope} is STILL PAUSED").sentence
         for prefix, scope in remaining.items()
     )
     return Plan("", notes=notes, left_out=tuple(map(untrusted.key, remaining)), incomplete=bool(remaining))
@@ -96,14 +97,13 @@ def resume_led(session: Session) -> None:
         _delete_records(session, with_leader.keys() - remaining.keys())
 
 
-def still_paused(session: Session) -> Iterator[Coded]:
+def still_paused(session: Session) -> Iterator[Finding]:
     """Report the scopes that a task has left paused. If there are none, this costs one request. Never fails."""
     with suppress(Failed):
         records, paused = ask(session, _read_pauses, again=False)
         for prefix, scope in paused.items():
-            advice = describe(scope, records[prefix])
-            yield Coded(
-                "patroni-paused", f"{scope} is still paused by a task, and does not fail over: {advice}"
+            yield describe(
+                scope, records[prefix], f"{scope} is still paused by a task, and does not fail over"
             )
 
 

@@ -80,7 +80,7 @@ def passing_over(better: DataCopy, chosen: DataCopy) -> Plan:
     danger = Danger(
         Circumstance.GIVES_UP_WRITES, f"{describe(better)} has writes that {describe(chosen)} lacks"
     )
-    objection = mark_unchanged(Refused(Coded(danger.code, danger), f"run {command_for(better)}"))
+    objection = mark_unchanged(Refused(Coded(danger.code, danger), command_for(better)))
     return Plan("").with_dangers([danger]).with_objection(objection)
 
 
@@ -96,17 +96,17 @@ def compare_with(chosen: DataCopy, ranking: CopyRanking) -> Iterator[Note]:
     newer_copies = (copy for copy in of_same_history if is_provably_newer(copy, chosen))
     if newer := next((copy for copy in newer_copies if not _has_lost_most_keys(copy, chosen)), None):
         yield Note.loss(
-            f"{describe(newer)} is newer than {describe(chosen)}: to use it, run {command_for(newer)}"
+            f"{describe(newer)} is newer than {describe(chosen)}: to use it, {command_for(newer)}"
         )
     largest = max(of_same_cluster, key=lambda copy: copy.keys or 0, default=None)
     if largest and largest.keys and chosen.keys is not None and largest.keys > 2 * chosen.keys:
         yield Note.loss(
             f"{describe(largest)} has {pluralize(largest.keys, 'key')}, and this backup only {chosen.keys}: to use that "
-            f"copy, run {command_for(largest)}"
+            f"copy, {command_for(largest)}"
         )
     not_after_data_loss = (copy for copy in usable if copy.history_label != AFTER_LOSS)
     last_written = max((chosen, *not_after_data_loss), key=written_at)
     if last_written.cluster_id != chosen.cluster_id:
         yield Note.loss(
-            f"{last_written.name} is a later copy, from another history: to use it, run {command_for(last_written)}"
+            f"{last_written.name} is a later copy, from another history: to use it, {command_for(last_written)}"
         )

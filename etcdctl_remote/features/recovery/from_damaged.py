@@ -19,7 +19,7 @@ from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Refused, mark_unchanged
 from ...observed.data.copies import DataCopy
 from ...observed.diagnosis.data_loss import with_data
-from ...observed.diagnosis.remedies import Remedy, wording_of
+from ...observed.diagnosis.remedies import wording_of
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
 from ...values.dangers import Danger, Purpose
@@ -65,7 +65,7 @@ def salvage_for_rebuild(
 def _refuse_running(installation: Installation, state: ClusterState, node: str) -> None:
     """Refuse while the member runs: it could take writes after its files are copied."""
     if node in with_data(state) and state.hosts[node].unit.running:
-        stop = wording_of(installation.cluster, state).say(Remedy.STOP_ALL)
+        stop = wording_of(installation.cluster, state).stop()
         message = f"etcd still runs on {node}, so its files may change"
         raise mark_unchanged(Refused(message, f"{stop}, then run the task again", rerun=True))
 

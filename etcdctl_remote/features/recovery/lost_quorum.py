@@ -19,7 +19,7 @@ def refuse_quorum(cluster: ClusterSpec, state: ClusterState, node: str = "") -> 
     if node:
         return
     if split := describe_split(state):
-        raise mark_unchanged(Refused("only you know whose data is right", split))
+        raise mark_unchanged(Refused("only you know whose data is right", split.sentence))
     if silent := may_serve_unseen(state):
         raise Refused(
             f"etcd runs on {', '.join(silent)}, but does not report whether {cluster.name} has a quorum; nothing was "
@@ -55,7 +55,7 @@ def refuse_startable(cluster: ClusterSpec, state: ClusterState, source: str = ""
     voters = data_loss.voters_with_data(state)
     if len(voters) >= quorum(size):
         if data_loss.majority_readdressed(cluster, state):  # their addresses have changed
-            advice = data_loss.advise_start(cluster, state)
+            advice = str(data_loss.advise_start(cluster, state))
         else:
             node = source or "NODE"
             advice = (

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from ...engine.change import Part
 from ...engine.session.session import Session
 from ...errors import Refused, mark_unchanged
-from ...observed.diagnosis.data_loss import advise_replacement, with_remains
+from ...observed.diagnosis.data_loss import with_remains
 from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...plan.steps.data import MoveAside
@@ -18,6 +18,7 @@ from ...plan.steps.membership import RemoveMember
 from ...plan.steps.restore import SwapData
 from ...plan.unsafe_starts import hosts_to_start
 from ...values.dangers import Circumstance, Danger
+from ..backups.newer_advice import given_up
 from ..backups.newer_records import NewerMembers, undecided_nodes
 
 
@@ -53,15 +54,14 @@ class NewerDataPart(Part):
         return Plan("").with_dangers([Danger(Circumstance.GIVES_UP_WRITES, danger)])
 
     def _judge(self, state: ClusterState, newer: NewerMembers, discarded: set[str]) -> Plan:
-        from ..backups.newer_advice import DataChoice, describe_given_up
+        from ..backups.newer_advice import DataChoice
         from .other_sides import describe_own_writes
 
         if undecided_nodes(newer):
             raise DataChoice(self.session, state, newer).refusal()
         # The operator has chosen the others' data. So a member with newer data may be discarded, but never started.
         if started := sorted(newer.keys() - discarded):
-            fix = advise_replacement(self.session.cluster, state, started[0])
-            raise mark_unchanged(Refused(describe_given_up(started[0]), fix))
+            raise mark_unchanged(Refused.of(given_up(self.session.cluster, state, started[0])))
         serving_member = min(state.serving.keys() - newer.keys(), default="")
         losses = (describe_own_writes(self.session, state, name, serving_member) for name in newer)
         return Plan("").with_dangers(

@@ -194,12 +194,12 @@ def _refuse_losing_quorum(
     leaves_no_data = not (note.switching or had_data)  # the restore has finished, and no host had data
     if not (state.has_quorum or leaves_no_data):  # the cluster is down anyway, so the undo costs no quorum
         return
-    say = wording_of(cluster, state).say
+    wording = wording_of(cluster, state)
     fix = "find another backup with `backup.list`, then run `restore --from BACKUP`"
     if had_data:
-        fix += f"; to get the previous data back anyway, {say(Remedy.STOP_ALL)}, then `restore --undo`"
+        fix += f"; to get the previous data back anyway, {wording.stop()}, then `restore --undo`"
     else:
-        fix += f", or remove the cluster with {say(Remedy.DESTROY)}"
+        fix += f", or remove the cluster with {wording.say(Remedy.DESTROY)}"
     raise Refused(
         f"before that restore, {_who_had(had_data)} data of {cluster.name}: an undo would leave the cluster without "
         "a quorum; nothing was changed",

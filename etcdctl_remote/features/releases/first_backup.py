@@ -105,9 +105,9 @@ def _save(session: Session, stores: Sequence[BackupStore], *, with_pki: bool) ->
     except Failed as problem:
         return [problem.what]
     if saved.manifest.failed or not saved.stored_in:
-        return saved.problems
+        return [problem.sentence for problem in saved.problems]
     for warning in (*saved.problems, *saved.warnings):
-        session.ui.warn(warning)
+        session.ui.warn(warning.sentence)
     for store in stores:
         if store.url in saved.stored_in:
             with suppress(Problem):  # without the mark, the next run takes another backup

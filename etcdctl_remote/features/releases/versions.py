@@ -17,7 +17,7 @@ from ...engine.session.session import Session
 from ...errors import Refused
 from ...observed.diagnosis.mixed_versions import advise_one_version, downgrade_notes
 from ...observed.state import ClusterState
-from ...values.codes import Coded, with_code
+from ...values.codes import Coded
 from . import upgrade_path
 
 
@@ -146,7 +146,7 @@ def _advice(running: dict[str, Version], state: ClusterState, cluster: ClusterSp
         return tuple(_for_owner(running))
     if not running and len(state.hosts) < len(cluster.nodes):
         return ()
-    downgrade_advice = with_code("downgrade-unfinished", downgrade_notes(state))
+    downgrade_advice = (note.sentence for note in downgrade_notes(state))
     return *downgrade_advice, *_upgrade_advice(running, cluster.version)
 
 

@@ -6,18 +6,18 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from ...desired.inventory.abilities import has_store
-from ...desired.inventory.client_limits import CHOOSE_AUTH, unenforced_limits
+from ...desired.inventory.client_limits import unenforced_limits
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.session import Session, ask_first_member
 from ...observed.clients.accounts import auth_is_on
-from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import run
 from ..unfinished.passwords import password_changes
-from .during_restore import AUTH_OFF
 
 
 @dataclass(frozen=True)
 class AuthFindings:
-    faults: Sequence[Coded] = ()
+    faults: Sequence[Finding] = ()
     lacks_certificates: bool = False
     """Whether no member could be asked, because this folder lacks the current certificates."""
 
@@ -31,19 +31,20 @@ def ask_about_auth(session: Session) -> AuthFindings:
     if is_on is None:  # no member was asked, or none answered
         return AuthFindings(lacks_certificates=lacks_store)
     if cluster.auth and not is_on:
-        return AuthFindings([Coded("auth-off", f"{AUTH_OFF}: run `deploy`")])
+        problem = "etcd's auth is off although the inventory has `auth: true`, so every client can read and change all keys"
+        return AuthFindings([Finding("auth-off", problem, run("deploy"))])
     if limits and not is_on:
-        return AuthFindings([limits.with_fix(CHOOSE_AUTH, ": ")])
+        return AuthFindings([limits])
     return AuthFindings(password_changes(session))
 
 
-def not_checked(cluster: ClusterSpec, *, restoring: bool) -> Iterator[Coded]:
+def not_checked(cluster: ClusterSpec, *, restoring: bool) -> Iterator[Finding]:
     """Name the checks that were skipped because no member could be asked."""
     questions = ["whether etcd's auth is on"] if cluster.auth else []
     if restoring or any(client.kind == "patroni" for client in cluster.clients):
         questions.append("whether a task has left Patroni paused")
     if questions:
-        yield Coded(
+        yield Finding(
             "not-checked",
             f"without the current certificates, this folder could not check {', nor '.join(questions)}",
         )

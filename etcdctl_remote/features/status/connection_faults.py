@@ -5,69 +5,96 @@ A cluster that looks healthy gets one connection to each client URL. The full te
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import replace
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
 from ...desired.inventory.abilities import has_store
 from ...engine.session.session import Session
-from ...observed.basis import Basis
 from ...observed.certificates import attached
 from ...observed.certificates.handshake_failures import certificate_causes, uncertified_addresses
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.report_model import Survey
-from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings
 from ...observed.diagnosis.split import describe_split
+from ...observed.host.addresses import AddressFault
 from ...observed.state import ClusterState
+from ...values.basis import Basis
+from ...values.finding import Finding, Layer, Trait, anywhere, consequences
 from . import fault_tolerance
-from .client_urls import doubts_client_urls
-from .connection_report import ConnectionFaults, PriorFindings
+from .client_urls import WorkingUrls, doubts_client_urls
 from .former_addresses import address_faults
+from .status_advice import CERTIFICATES, cut_off_by_certificate
+
+_AT_FORMER_ADDRESS = (
+    "unhealthy", "no-peer-link", "client-url-fails", "client-port-closed", "wrong-certificate", "new-address",
+    "wrong-data", "first-identity", "not-in-inventory",
+)  # fmt: skip
+"""The codes of what fails while a member uses an address that its host has lost."""
+
+
+@dataclass(frozen=True)
+class ConnectionScope:
+    """What the test of the connections starts from."""
+
+    working_urls: WorkingUrls  # the result of one connection to each client URL
+    left_out: Collection[str] = ()
+    """The nodes that need no test, such as those in the middle of a change."""
+    revision_fell: bool = False  # whether the revision is lower than this computer has seen before
+    restoring: bool = False
+    """Whether a restore is unfinished. The members then have different data on purpose."""
+
+
+@dataclass(frozen=True)
+class ConnectionFaults:
+    findings: Sequence[Finding] = ()
+    links: Mapping[tuple[str, str], str] = field(default_factory=dict)
+    """The outcome of a connection between peers, by source and target node; empty if all get through."""
 
 
 def connection_faults(
-    session: Session, state: ClusterState, on_disk: Mapping[str, NodeCertificates], prior: PriorFindings
+    session: Session, state: ClusterState, on_disk: Mapping[str, NodeCertificates], scope: ConnectionScope
 ) -> ConnectionFaults:
-    survey = Survey(session.cluster, session.certs.readable(), on_disk, unreachable={}, now=datetime.now(UTC))
     if any(host.copy_of for host in state.hosts.values()):  # a host runs a copy of another node's data
         return ConnectionFaults()  # the copy and its original disturb each other
-    if has_store(session.cluster):  # a managed cluster; the rest is for attached ones
-        wrong = dict(uncertified_addresses(session.cluster, state, on_disk)) if survey.generation else {}
-        wrong |= certificate_causes(survey)  # by node: what is wrong with its certificate
+    survey = Survey(session.cluster, session.certs.readable(), on_disk, unreachable={}, now=datetime.now(UTC))
+    if has_store(session.cluster):
+        wrong = list(_wrong_certificates(survey, state))
         tested = _test_if_in_doubt(
-            session, state, replace(prior, explained_nodes={*prior.explained_nodes, *wrong})
+            session, state, replace(scope, left_out={*scope.left_out, *(each.node for each in wrong)})
         )
-        findings = (
-            StatusFinding(
-                line, Layer.CONNECTION, Basis.CERTAIN, tuple(name for name in wrong if wrong[name] == line)
-            )
-            for line in dict.fromkeys(wrong.values())
+        return replace(tested, findings=(*wrong, *tested.findings))
+    former = list(map(_about_former_address, address_faults(session, state, on_disk)))
+    tested = _test_if_in_doubt(session, state, scope)
+    return replace(tested, findings=(*former, *tested.findings, *attached.findings(survey)))
+
+
+def _wrong_certificates(survey: Survey, state: ClusterState) -> Iterator[Finding]:
+    """Find the nodes whose certificates are not those of our store."""
+    wrong = dict(uncertified_addresses(survey.cluster, state, survey.nodes)) if survey.generation else {}
+    for name, finding in (wrong | certificate_causes(survey)).items():
+        placed = replace(
+            finding, nodes=(name,), basis=Basis.CERTAIN, layer=Layer.IDENTITY, topic=CERTIFICATES
         )
-        return replace(tested, findings=(*findings, *tested.findings), wrong_certificates=tuple(wrong))
-    former = address_faults(session, state, on_disk)  # uses of an address that a host no longer has
-    tested = _test_if_in_doubt(session, state, replace(prior, readdressed={fault.node for fault in former}))
-    blamed = {node for node, _ in tested.blamed_topics}  # for these, the test's own advice wins
-    former = [
-        fault for fault in former if not (fault.node in blamed and fault.advice.code == "wrong-certificate")
-    ]
-    of_addresses = [
-        StatusFinding(fault.advice, Layer.CONNECTION, Basis.CERTAIN, (fault.node,)) for fault in former
-    ]
-    of_certificates = seen_findings(Layer.CONNECTION, attached.advice(survey, tested.blamed_topics))
+        yield replace(placed, explains=cut_off_by_certificate(state, name), traits=Trait.BLOCKS_CLIENTS)
+
+
+def _about_former_address(fault: AddressFault) -> Finding:
     return replace(
-        tested,
-        findings=(*of_addresses, *of_certificates, *tested.findings),
-        unusable=(*(fault.node for fault in former if fault.failing_url), *tested.unusable),
+        fault.finding,
+        basis=Basis.CERTAIN,
+        layer=Layer.IDENTITY,
+        explains=consequences(fault.finding.nodes, *_AT_FORMER_ADDRESS) | anywhere("no-cause-found"),
+        traits=Trait.BLOCKS_CLIENTS if fault.failing_url else Trait.NONE,
     )
 
 
-def _test_if_in_doubt(session: Session, state: ClusterState, prior: PriorFindings) -> ConnectionFaults:
+def _test_if_in_doubt(session: Session, state: ClusterState, scope: ConnectionScope) -> ConnectionFaults:
     if describe_split(state):
         return ConnectionFaults()  # a split explains the failures: its members do serve
     unhealthy = any(host.installed and not host.health.ok for host in state.hosts.values())
-    broken = unhealthy or state.foreign_hosts or fault_tolerance.broken_links(state) or prior.revision_fell
-    if not (broken or doubts_client_urls(state, prior.working_urls)):
+    broken = unhealthy or state.foreign_hosts or fault_tolerance.broken_links(state) or scope.revision_fell
+    if not (broken or doubts_client_urls(state, scope.working_urls)):
         return ConnectionFaults()
     from .connection_causes import find_connection_causes  # noqa: PLC0415 (a healthy cluster needs none of this)
 
-    return find_connection_causes(session, state, prior)
+    return find_connection_causes(session, state, scope)

@@ -9,34 +9,40 @@ from ...desired.inventory.abilities import is_managed
 from ...engine.session.session import Session
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.best_copy import DataDoubt
-from ...observed.diagnosis.data_loss import advise_replacement
-from ...observed.diagnosis.remedies import Remedy, wording_of
+from ...observed.diagnosis.remedies import wording_of
 from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.journal_entries import DataDecision
 from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import see, steps, when
 from ..backups.copy_survey import rank_if_in_doubt
-from ..backups.newer_advice import DataChoice, describe_given_up, describe_newer
+from ..backups.newer_advice import DataChoice, describe_newer, given_up
 from ..backups.newer_data import detect_newer_members
 from ..backups.newer_records import NewerMembers, undecided_nodes
-from ..deploy.empty_members import advise_empty, describe_empty, find_empty_beside_restored
+from ..deploy.empty_members import describe_empty, find_empty_beside_restored
 from ..deploy.never_ran import never_ran
 
 
 def judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -> DataDoubt:
     if unstarted := _only_never_started(session, state):
-        start = f"if the cluster is new, {wording_of(session.cluster, state).say(Remedy.START)}"
-        fix = f"if it has ever served, start nothing, and mount the disk or restore a backup; {start}"
-        symptom = "seems never to have run: it has no data, and no member's log shows a leader"
-        first_starts = {name: Coded("never-started", f"{name} {symptom}").with_fix(fix) for name in unstarted}
-        return DataDoubt(replace(state, rebuild_advice=start), replacements=first_starts)
+        start = when("if the cluster is new", wording_of(session.cluster, state).start())
+        fix = steps("if it has ever served, start nothing, and mount the disk or restore a backup", start)
+        first_start = Finding(
+            "never-started",
+            "seems never to have run: it has no data, and no member's log shows a leader",
+            fix,
+        )
+        return DataDoubt(
+            replace(state, rebuild_advice=start), findings=[first_start.of(name) for name in unstarted]
+        )
     state, ranking = rank_if_in_doubt(session, state)  # all copies of the data, the best first; or None
     choice = DataChoice(session, state, detect_newer_members(session, state))
-    advice = [choice.advice()] if choice.ahead else []  # `ahead`: members with data that the others lack
+    findings = [choice.finding()] if choice.ahead else []  # `ahead`: members with data that the others lack
     if not state.has_quorum:
-        return DataDoubt(state, None if _never_had_keys(session, ranking) else ranking, choice.ahead, advice)
+        return DataDoubt(state, None if _never_had_keys(session, ranking) else ranking, findings)
     copies = choice.ranking if choice.ahead or revision_fell else None
-    return DataDoubt(state, copies, choice.ahead, advice, dict(_replacements(session, state, choice.records)))
+    return DataDoubt(state, copies, (*findings, *_replacements(session, state, choice.records)))
 
 
 def _only_never_started(session: Session, state: ClusterState) -> list[str]:
@@ -47,14 +53,13 @@ def _only_never_started(session: Session, state: ClusterState) -> list[str]:
     return [] if find_empty_beside_restored(session, state, stopped) else stopped
 
 
-def _replacements(session: Session, state: ClusterState, newer: NewerMembers) -> Iterator[tuple[str, Coded]]:
-    cluster = session.cluster
+def _replacements(session: Session, state: ClusterState, newer: NewerMembers) -> Iterator[Finding]:
     for name, record in newer.items():
         if name in state.hosts and record.decision is DataDecision.GIVEN_UP:  # the operator chose the others
-            yield name, _with_fix(describe_given_up(name), advise_replacement(cluster, state, name))
+            yield given_up(session.cluster, state, name)
     others = [name for name, host in state.hosts.items() if name not in newer and not _has_lost_data(host)]
     for name in find_empty_beside_restored(session, state, others):
-        yield name, _with_fix(describe_empty(name), advise_empty(cluster, state, name))
+        yield describe_empty(session.cluster, state, name).of(name)
 
 
 def newer_data_faults(session: Session, state: ClusterState) -> dict[str, Coded]:
@@ -62,13 +67,10 @@ def newer_data_faults(session: Session, state: ClusterState) -> dict[str, Coded]
     records = detect_newer_members(session, state)
     ahead = undecided_nodes(records)
     faults = {
-        name: describe_newer(state, ahead) if name in ahead else describe_given_up(name) for name in records
+        name: describe_newer(state, ahead) if name in ahead else given_up(session.cluster, state, name)
+        for name in records
     }
-    return {name: fault.with_text(f"{fault}; see `status`") for name, fault in faults.items()}
-
-
-def _with_fix(fault: Coded, fix: str) -> Coded:
-    return fault.with_text(f"{fault}: {fix}")
+    return {name: replace(fault, fix=see("status")).sentence for name, fault in faults.items()}
 
 
 def _has_lost_data(host: HostState) -> bool:

@@ -2,27 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
-from typing import cast
 
 from ...desired.inventory.model import ClusterSpec
 from ...engine.rollout.restore_state import mixed_cluster_ids
 from ...observed.diagnosis.faults import diagnose
-from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings
 from ...observed.diagnosis.start_obstacles import obstacles
 from ...observed.host.disk import hidden_data
 from ...observed.state import ClusterState
-from ...values.codes import Coded, with_code_of
-
-AUTH_OFF = (
-    "etcd's auth is off although the inventory has `auth: true`, so every client can read and change all keys"
-)
+from ...values.finding import Finding, Trait
+from ...values.fix import run
 
 
 def advise_during_restore(
-    cluster: ClusterSpec, state: ClusterState, usual: list[StatusFinding]
-) -> list[StatusFinding]:
+    cluster: ClusterSpec, state: ClusterState, usual: Iterable[Finding]
+) -> list[Finding]:
     """Report every fault that the unfinished run does not explain.
 
     That run explains stopped members, and missing or mixed data. The `usual` advice for those would start members with the
@@ -31,26 +26,27 @@ def advise_during_restore(
     cluster_ids = mixed_cluster_ids(cluster, state)  # by host; empty if all have the same
     if state.has_quorum and not cluster_ids:
         # A rebuild lists every member before its first start, so "never-started" does not mean a failed join here.
-        relevant = (finding for finding in usual if finding.advice.code != "never-started")
-        return [replace(finding, advice=_postpone(finding.advice)) for finding in relevant]
+        return [_postpone(finding) for finding in usual if finding.code != "never-started"]
     serving_ids = {cluster_ids.get(name) for name in state.serving}
     outside = [name for name, id in cluster_ids.items() if state.has_quorum and id not in serving_ids]
-    other_data = (Coded("wrong-data", f"{name} has other data than the running cluster") for name in outside)
-    return seen_findings(Layer.MEMBER, (*other_data, *_host_faults(cluster, state)))
+    other_data = (
+        Finding("wrong-data", f"{name} has other data than the running cluster") for name in outside
+    )
+    return [*other_data, *_host_faults(cluster, state)]
 
 
-def _postpone(advice: Coded) -> Coded:
+def _postpone(finding: Finding) -> Finding:
     """Reword advice for after the unfinished run, as repairs are refused until then. Ending that run also turns auth on."""
-    if advice.code == "auth-off":
-        return Coded("auth-off", f"{AUTH_OFF}: run `start`, which ends the unfinished task")
-    return cast(Coded, with_code_of(advice, f"after that: {advice}"))
+    if finding.code == "auth-off":
+        return replace(finding, fix=run("start").which("ends the unfinished task"))
+    return replace(finding, problem=f"after that: {finding.problem}")
 
 
-def _host_faults(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
-    yield from (fault.advice for fault in diagnose(cluster, state) if fault.advice.code == "unreachable")
+def _host_faults(cluster: ClusterSpec, state: ClusterState) -> Iterator[Finding]:
+    yield from (fault.finding for fault in diagnose(cluster, state) if fault.finding.code == "unreachable")
     for name, host in state.hosts.items():
-        if fix := hidden_data(host):
-            yield Coded("disk-unmounted", f"{name}: {fix}")
+        if hidden := hidden_data(host):
+            yield hidden.of(name, ": ")
         elif blockers := obstacles(host):
-            advice = Coded("needs-repair", f"{name} would not start: {blockers[0]}")
-            yield _postpone(advice) if blockers[0].fixed_by_deploy else advice
+            finding = blockers[0].of(name, " would not start: ")
+            yield _postpone(finding) if finding.has(Trait.MENDED_BY_DEPLOY) else finding

@@ -7,35 +7,21 @@ So if the log was cut, or the database was copied from elsewhere, new writes are
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from ...desired.inventory.model import ClusterSpec
 from ...local.installed import page
 from ...observed.diagnosis.log_patterns import Topic
-from ...observed.diagnosis.remedies import Remedy, wording_of
+from ...observed.diagnosis.remedies import RESTORE, wording_of
 from ...observed.host.disk import full
 from ...observed.state import ClusterState, HostState, quorum
-from ...values.codes import Coded
+from ...values.finding import Finding, Layer, Trait
+from ...values.fix import Fix, by_hand, run, see, steps, when
 
 WAIT = 5
 """Seconds for a test write, as etcdctl gives it by default. etcd itself gives up a little later."""
-_SALVAGE = f"To keep the writes that only a .wal.broken has, see {page('docs/salvage.md')} first"
+_SALVAGE = f"to keep the writes that only a .wal.broken has, see {page('docs/salvage.md')} first"
 _CUT = "etcd has cut a damaged log, and kept the original as"
-
-
-@dataclass(frozen=True)
-class WriteFault:
-    """A member that takes no writes."""
-
-    node: str
-    symptom: str
-    fix: str
-    skips_entries: bool = False
-    """Whether it is seen to skip the log. That also explains why its revision differs."""
-
-    @property
-    def advice(self) -> Coded:
-        return Coded("no-writes", f"{self.node} takes no writes: {self.symptom}. To repair it, {self.fix}")
 
 
 @dataclass(frozen=True)
@@ -51,14 +37,14 @@ class WriteTimeouts:
     """For each node whose write got no answer: its `.wal.broken`, which etcd leaves when it cuts a log; or empty."""
 
 
-def explain(cluster: ClusterSpec, timeouts: WriteTimeouts) -> list[WriteFault]:
+def explain(cluster: ClusterSpec, timeouts: WriteTimeouts) -> list[Finding]:
     """Give a cause and a remedy for each timeout."""
     skipping = [name for name in timeouts.cut_logs if _skips_entries(timeouts, name)]
     faults = []
     for name, cut_log in timeouts.cut_logs.items():
         if name in skipping:
             fix = _advise_repair(cluster, timeouts.before, name, skipping)
-            faults.append(WriteFault(name, _describe_skipping(cut_log), fix, skips_entries=True))
+            faults.append(_skipping_fault(name, cut_log, fix))
         else:
             faults.append(_unanswered_fault(name))
     return faults
@@ -76,15 +62,19 @@ def waits_for_own_write(host: HostState) -> bool:
     return host.unit.active == "active"
 
 
-def silent_fault(node: str, cut_log: str) -> WriteFault:
+def silent_fault(node: str, cut_log: str) -> Finding:
     """Describe a sole member that cannot be asked: skipped writes also block password logins, and etcd 3.6's start."""
-    return WriteFault(
-        node,
-        f"it runs, but does not answer us. {_CUT} {cut_log}. If the trouble began at that file's date, etcd skips new log "
-        "entries, so that logins or its own start cannot finish",
-        "run `backup`, which saves the database file and calls it unconfirmed. If its test restore passes, run "
-        f"`restore --from NAME` with that backup's name. {_SALVAGE}",
+    cause = "If the trouble began at that file's date, etcd skips new log entries, and logins or its start cannot finish"
+    fix = steps(
+        run("backup").which("saves the database file and calls it unconfirmed"),
+        when("if its test restore passes", run("restore", from_="NAME").remark("with that backup's name")),
+        _SALVAGE,
     )
+    return _no_writes(node, "it runs, but does not answer us", fix, f"{_CUT} {cut_log}", cause)
+
+
+def _no_writes(node: str, symptom: str, fix: Fix, *details: str) -> Finding:
+    return Finding("no-writes", f"takes no writes: {symptom}", fix, details, layer=Layer.WRITES).of(node)
 
 
 def _skips_entries(timeouts: WriteTimeouts, name: str) -> bool:
@@ -103,25 +93,30 @@ def _skips_entries(timeouts: WriteTimeouts, name: str) -> bool:
     return advanced and during.raft_term == before.raft_term and during.revision == before.revision
 
 
-def _unanswered_fault(node: str) -> WriteFault:
-    return WriteFault(
-        node,
-        f"it answered a read, but not a test write within {WAIT} s",
-        f"check the members' disks and the links between them; see `diagnose` and `logs --node {node}`",
+def _unanswered_fault(node: str) -> Finding:
+    fix = steps(
+        "check the members' disks and the links between them", see("diagnose").also(see("logs", node=node))
     )
+    return _no_writes(node, f"it answered a read, but not a test write within {WAIT} s", fix)
 
 
-def _describe_skipping(cut_log: str) -> str:
+def _skipping_fault(node: str, cut_log: str, fix: Fix) -> Finding:
+    """Describe a member that skips the log. That also explains why its revision differs."""
     symptom = "it answers reads, but skips new log entries, because its database is ahead of its log"
-    if cut_log:
-        return f"{symptom}. {_CUT} {cut_log}"
-    return f"{symptom}. That happens when log files are lost, or the database file is replaced"
+    cause = (
+        f"{_CUT} {cut_log}"
+        if cut_log
+        else "That happens when log files are lost, or the database file is replaced"
+    )
+    return replace(_no_writes(node, symptom, fix, cause), traits=Trait.SKIPS_ENTRIES)
 
 
-def _advise_repair(cluster: ClusterSpec, state: ClusterState, node: str, skipping: Collection[str]) -> str:
+def _advise_repair(cluster: ClusterSpec, state: ClusterState, node: str, skipping: Collection[str]) -> Fix:
     """Replace a member if a majority is sound. Rebuild the cluster only if every voter skips entries."""
     if len(skipping) >= len(state.voters):
-        return f"run `backup`. If that succeeds, run `restore --from latest`. {_SALVAGE}"
+        return steps(run("backup"), when("if that succeeds", RESTORE), _SALVAGE)
     if len(state.serving.keys() - set(skipping)) < quorum(len(state.voters)):
-        return "start any stopped member, then run `compare`: the others may have writes that it lacks"
-    return f"run {wording_of(cluster, state).say(Remedy.REPLACE, node)}"
+        return by_hand("start any stopped member").then(
+            run("compare").remark("because the others may have writes that it lacks")
+        )
+    return wording_of(cluster, state).replace(node)

@@ -19,6 +19,7 @@ from ...observed.member import answers, etcdctl
 from ...observed.member.member_state import Endpoint
 from ...remote.host import Command, Host
 from ...values.codes import Coded
+from ...values.fix import NO_FIX, see
 from ..backups.baselines import local_baselines, remember_fall, revision_fall_in
 from ..backups.newer_records import read_records
 
@@ -65,7 +66,7 @@ def health(session: Session) -> HealthReport:
         remember_fall(session.without(failed_hosts), "health", baselines, fall)
         has_newer_copy = any(fault.code == "newer-data" for fault in faults.values())
         faults |= dict.fromkeys(
-            serving, fall.advice(session.cluster.name, "see `status`" if has_newer_copy else "")
+            serving, fall.finding(session.cluster.name, see("status") if has_newer_copy else NO_FIX).sentence
         )
     return HealthReport(session.cluster.name, tuple(_with_fault(endpoint, faults) for endpoint in endpoints))
 
@@ -93,7 +94,7 @@ def _differing_members(
 
     clients = {name: session.cluster.paths.argv(read.asked_at) for name, (read, _) in replies.items()}
     gap = find_gap(session.fleet, statuses, clients)
-    return dict.fromkeys(gap.minority, gap.advice) if gap else {}
+    return dict.fromkeys(gap.minority, gap.finding.sentence) if gap else {}
 
 
 def _has_newer_record(session: Session, statuses: Mapping[str, Endpoint]) -> bool:

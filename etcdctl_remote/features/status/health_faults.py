@@ -14,6 +14,7 @@ from ...observed.health import HealthAnswer
 from ...observed.host.addresses import AddressFault
 from ...observed.state import ClusterState
 from ...values.codes import Coded
+from ...values.finding import Trait
 from ..backups.newer_records import newer_records
 from ..compare.revisions import observed_gap
 from .client_urls import doubts_client_urls, try_client_urls
@@ -43,12 +44,16 @@ def find_faults(session: Session, answers: dict[str, HealthAnswer]) -> HealthFau
         old_addresses = address_faults(session, state, session.observer.certificates())
         answers = _with_former_addresses(session, old_addresses, answers)
         if doubts_client_urls(state, trying_urls.result()):
-            answers = _with_client_faults(session, state, answers, [fault.node for fault in old_addresses])
+            answers = _with_client_faults(
+                session, state, answers, [fault.finding.node for fault in old_addresses]
+            )
     no_writes = write_faults(session, state)  # members that serve reads, but take no writes
-    faults = {fault.node: fault.advice for fault in no_writes}
+    faults = {fault.node: fault.sentence for fault in no_writes}
     if gap := comparing.result():  # the members stay at different revisions
-        skipping = {fault.node for fault in no_writes if fault.skips_entries}  # that fault explains their gap
-        faults |= {name: gap.advice for name in gap.minority if name not in skipping}
+        skipping = {
+            fault.node for fault in no_writes if fault.has(Trait.SKIPS_ENTRIES)
+        }  # that fault explains their gap
+        faults |= {name: gap.finding.sentence for name in gap.minority if name not in skipping}
     all_serve = state.serving.keys() == state.hosts.keys()
     if state.has_quorum and (not all_serve or newer_records(session.cluster, state)):
         from .doubtful_data import newer_data_faults  # noqa: PLC0415 (a healthy cluster needs none of this)
@@ -57,7 +62,7 @@ def find_faults(session: Session, answers: dict[str, HealthAnswer]) -> HealthFau
     for name, host in state.hosts.items():
         if serves_alone(host):
             faults[name] = Coded("serves-alone", f"{host.endpoint_error}: see `status`")
-    return HealthFaults(answers, describe_split(state), faults)
+    return HealthFaults(answers, str(describe_split(state) or ""), faults)
 
 
 def _with_former_addresses(
@@ -69,13 +74,13 @@ def _with_former_addresses(
     """
     corrected = dict(answers)
     for fault in former:
-        read, status = corrected[fault.node]
+        read, status = corrected[fault.finding.node]
         if fault.failing_url:
-            read = replace(read, endpoint=fault.failing_url, healthy=False, error=fault.advice)
+            read = replace(read, endpoint=fault.failing_url, healthy=False, error=fault.finding.sentence)
         else:
             read = replace(read, endpoint=fault.present_url or read.endpoint)
-            session.ui.warn(fault.advice)
-        corrected[fault.node] = read, status
+            session.ui.warn(fault.finding.sentence)
+        corrected[fault.finding.node] = read, status
     return corrected
 
 
@@ -87,9 +92,11 @@ def _with_client_faults(
 
     test = follow_connections(session, state, explained, [Port.CLIENT])
     corrected = dict(answers)
-    for cause in (cause for cause in test.causes if cause.blocks_clients and cause.node in answers):
+    for cause in (
+        cause for cause in test.causes if cause.has(Trait.BLOCKS_CLIENTS) and cause.node in answers
+    ):
         read, status = corrected[cause.node]
-        corrected[cause.node] = replace(read, healthy=False, error=test.advice([cause])[0]), status
-    for warning in test.advice([cause for cause in test.causes if not cause.blocks_clients]):
-        session.ui.warn(warning)
+        corrected[cause.node] = replace(read, healthy=False, error=test.findings([cause])[0].sentence), status
+    for warning in test.findings(cause for cause in test.causes if not cause.has(Trait.BLOCKS_CLIENTS)):
+        session.ui.warn(warning.sentence)
     return corrected

@@ -14,7 +14,7 @@ from ...engine.installation.choice import installation_of
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.session import Session
 from ...errors import Refused, UsageError, refuse_mistakes
-from ...observed.diagnosis.member_lists import advise_new_list, describe_wrong_lists
+from ...observed.diagnosis.member_lists import describe_wrong_lists
 from ...observed.health import MemberView
 from ...observed.state import ClusterState
 from ...plan import conditions
@@ -25,6 +25,8 @@ from ...plan.quorum_view import QuorumView, quorum_view
 from ...plan.step import Step, ignore_progress
 from ...remote.lock import beside
 from ...values.codes import Coded, with_code
+from ...values.finding import Finding
+from ...values.fix import by_hand
 from ..clients.last_endpoint import last_endpoints
 
 
@@ -76,7 +78,7 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
         refusals = (*refusals, *with_code("last-endpoint", last_endpoints(session, set(nodes)).values()))
         refusals = refusals or tuple(_failed_trials(session, state, nodes))
     if action in (Act.REMOVE, Act.PROMOTE) and (wrong := describe_wrong_lists(state)):
-        refusals = (*refusals, wrong.with_fix(advise_new_list(state)))
+        refusals = (*refusals, wrong.sentence)
     return GateAnswer(action, tuple(nodes), view.members, replace(verdict, refusals=refusals))
 
 
@@ -96,7 +98,7 @@ def _failed_trials(session: Session, state: ClusterState, nodes: Sequence[str]) 
             session.ui.warn(f"{name}: {remark}")
     for problem in failures.values():
         code = "needs-repair" if problem.code == Refused.code else problem.code
-        yield Coded(code, str(problem.message)).with_fix(problem.hint)
+        yield Finding(code, problem.message, by_hand(problem.hint)).sentence
 
 
 def _refuse_unknown(session: Session, view: QuorumView, nodes: Sequence[str]) -> None:

@@ -10,28 +10,27 @@ from ...engine.session.session import Session
 from ...observed.state import ClusterState
 from ...pki import left_behind, reading
 from ...pki.generation import Generation
-from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import run
 from ..clients.departed import departed_notes
 
 
-def unfinished_revocation(generation: Generation, state: ClusterState) -> Iterator[Coded]:
+def unfinished_revocation(generation: Generation, state: ClusterState) -> Iterator[Finding]:
     if names := ", ".join(started_before_revocation(generation, state)):
-        yield Coded(
-            "revocation-unfinished",
-            f"{names}: not restarted for the last revocation, so a revoked certificate may still be connected: "
-            "run `deploy`",
+        problem = (
+            f"{names}: not restarted for the last revocation, so a revoked certificate may still be connected"
         )
+        yield Finding("revocation-unfinished", problem, run("deploy"))
 
 
-def working_keys(session: Session, generation: Generation) -> Iterator[Coded]:
+def working_keys(session: Session, generation: Generation) -> Iterator[Finding]:
     """Name the deleted clients and the uncleaned hosts of removed nodes, until their certificates are revoked or expire."""
     entries = left_behind.read_valid(reading.root_of(session.cluster), generation, datetime.now(UTC))
     working = [entry for entry in entries if entry.leaf.serial not in generation.revocations.serials]
     by_expiry = sorted(working, key=lambda entry: entry.leaf.not_after)
-    of_nodes = (
-        f"the removed node {node} was not cleaned, and the keys on its host work until {expiry:%Y-%m-%d}: "
-        f"run `certs.revoke --name {node}`"
-        for node, expiry in {entry.node: entry.leaf.not_after for entry in by_expiry}.items()
-    )
-    for text in (*departed_notes(session), *of_nodes):
-        yield Coded("keys-still-work", text)
+    yield from departed_notes(session)
+    for node, expiry in {entry.node: entry.leaf.not_after for entry in by_expiry}.items():
+        problem = (
+            f"the removed node {node} was not cleaned, and the keys on its host work until {expiry:%Y-%m-%d}"
+        )
+        yield Finding("keys-still-work", problem, run("certs.revoke", name=node))

@@ -1,6 +1,6 @@
 """What `status` says is missing to survive a disaster: a recent backup, and a copy of the CA keys.
 
-These warnings are not findings, because the cluster itself is well: they change no state, and stay out of `advice`.
+These are only warnings, because the cluster itself is well: they change no state, and stay out of `advice`.
 """
 
 from __future__ import annotations
@@ -18,7 +18,8 @@ from ...observed.state import ClusterState
 from ...pki.authority import BACKDATE
 from ...pki.generation import Generation
 from ...plan.journal_entries import entries, journal_path, read_lines
-from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import run, see, steps, when
 from ...values.quantities import age
 from ..backups.known import KnownBackup
 from ..backups.stored.losses import advise_lost_keys
@@ -31,7 +32,7 @@ _WITH_STORE_FILE = ("certs.backup", "certs.restore")
 class Protection:
     at: datetime
     newest: KnownBackup | None = None
-    warnings: tuple[Coded, ...] = ()
+    warnings: tuple[Finding, ...] = ()
 
     @property
     def backup_age(self) -> timedelta | None:
@@ -63,8 +64,10 @@ def judge_protection(
     if stored and stored.lost_keys:
         warnings.append(advise_lost_keys(stored.lost_keys))
     if generation and not _has_copy_of_keys(cluster, generation, backups):
-        problem = Coded("ca-keys-not-copied", "no copy of the CA keys is known outside this folder")
-        warnings.append(problem.with_fix("run `certs.backup`, and keep its file elsewhere", ": "))
+        fix = run("certs.backup").also("keep its file elsewhere")
+        warnings.append(
+            Finding("ca-keys-not-copied", "no copy of the CA keys is known outside this folder", fix)
+        )
     return Protection(now, newest, tuple(warnings))
 
 
@@ -72,14 +75,14 @@ def _newest(backups: Sequence[KnownBackup]) -> KnownBackup | None:
     return max(backups, key=lambda backup: (backup.taken_at, bool(backup.lost_keys)), default=None)
 
 
-def _advise_backup(cluster: ClusterSpec, newest: KnownBackup | None, now: datetime) -> Iterator[Coded]:
+def _advise_backup(cluster: ClusterSpec, newest: KnownBackup | None, now: datetime) -> Iterator[Finding]:
     max_age = cluster.backup.max_age
     if newest and now - newest.taken_at <= max_age:
         return
-    fix = "run `maintain`, and let cron run it every hour"
+    fix = run("maintain").also("let cron run it every hour")
     if any(map(is_address, cluster.backup.to)):
-        fix += ". If another computer does that, `backup.list` shows its backups"
-    yield Coded("backup-late", f"no backup of the last {age(max_age)} is known").with_fix(fix, ": ")
+        fix = steps(fix, when("if another computer does that", see("backup.list").which("shows its backups")))
+    yield Finding("backup-late", f"no backup of the last {age(max_age)} is known", fix)
 
 
 def _has_copy_of_keys(cluster: ClusterSpec, generation: Generation, backups: Sequence[KnownBackup]) -> bool:

@@ -6,15 +6,16 @@ from collections.abc import Iterable, Mapping
 
 from ...engine.session.session import Session
 from ...observed.state import ClusterState
-from ...values.codes import Coded
+from ...values.finding import Finding, Layer
+from ...values.fix import Fix
 from .log_events import Log
 from .rejections import SHOWN, RejectedClient, Rejection, group_by_client, rejections
 from .stop_signals import TASK_DELAY, last_task
 
 
-def rejected_clients(session: Session, state: ClusterState, logs: Mapping[str, Log]) -> list[Coded]:
+def rejected_clients(session: Session, state: ClusterState, logs: Mapping[str, Log]) -> list[Finding]:
     clients = still_rejected(session, state, logs)[:SHOWN]  # `SHOWN` is the most that are reported
-    return [describe_rejected(client, state).with_fix(client.fix) for client in clients]
+    return [describe_rejected(client, state, client.fix) for client in clients]
 
 
 def still_rejected(session: Session, state: ClusterState, logs: Mapping[str, Log]) -> list[RejectedClient]:
@@ -39,6 +40,11 @@ def _still_trying(rejected: Iterable[Rejection], state: ClusterState) -> list[Re
     ]
 
 
-def describe_rejected(client: RejectedClient, state: ClusterState) -> Coded:
+def describe_rejected(client: RejectedClient, state: ClusterState, fix: Fix) -> Finding:
     nodes = ", ".join(sorted({rejection.node for rejection in client.rejections}))
-    return Coded("client-rejected", f"{nodes} {client.describe(state.hosts[client.last.node].clock)}")
+    return Finding(
+        "client-rejected",
+        f"{nodes} {client.describe(state.hosts[client.last.node].clock)}",
+        fix,
+        layer=Layer.WARNING,
+    )

@@ -12,6 +12,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...etcd.api.stream import PROBE_NAME
 from ...observed.connectivity.sockets import as_address
 from ...values import untrusted
+from ...values.fix import NO_FIX, Fix, run, see, steps
 from ...values.quantities import pluralize, seconds
 from .log_events import EventKind, Log, LogEvent
 
@@ -80,10 +81,10 @@ class RejectedClient:
         return next((fix for pattern, fix in _FIXES.items() if re.search(pattern, self.last.reason)), "")
 
     @property
-    def fix(self) -> str:
+    def fix(self) -> Fix:
         address = self.last.address
-        from_there = f". `check --from {address}` tests that host" if address else ""
-        return "; ".join(filter(None, (self.known_fix, f"`check` says what a client needs{from_there}")))
+        from_there = run("check", from_=address).which("tests that host") if address else NO_FIX
+        return steps(self.known_fix, see("check").which("says what a client needs"), from_there)
 
 
 def rejections(cluster: ClusterSpec, node: str, log: Log) -> Iterator[Rejection]:

@@ -4,20 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec, TlsSpec
 from ...errors import Problem
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.pem_files import parse_bundle
-from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings
 from ...pki.clients.issued import for_listing
 from ...pki.generation import Generation
 from ...pki.inspect import Leaf
 from ...pki.profiles import Kind
 from ...pki.reading import root_of
 from ...pki.reasons import is_due, needs_attention
-from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import run
 
 Leaves = Mapping[Kind, Leaf]
 
@@ -37,26 +38,26 @@ def days_left(on_node: NodeCertificates, tls: TlsSpec) -> int | None:
 
 def advise_renewal(
     cluster: ClusterSpec, generation: Generation | None, by_node: Mapping[str, Leaves], now: datetime
-) -> Iterator[StatusFinding]:
+) -> Iterator[Finding]:
     """Name the nodes and clients with a certificate that is due, or that ends with its CA soon."""
     for node, leaves in by_node.items():
         has_expired = any(leaf.not_after <= now for leaf in leaves.values())  # that has its own advice
         if not has_expired and (advice := _advise(node, leaves, generation, now)):
-            yield from seen_findings(Layer.WARNING, [advice], node)
+            yield replace(advice, nodes=(node,))
     for client, leaf in _client_leaves(cluster, generation, now).items():
         if advice := _advise(f"client {client}", {Kind.CLIENT: leaf}, generation, now):
-            yield from seen_findings(Layer.WARNING, [advice])
+            yield advice
 
 
-def _advise(owner: str, leaves: Leaves, generation: Generation | None, now: datetime) -> Coded | None:
+def _advise(owner: str, leaves: Leaves, generation: Generation | None, now: datetime) -> Finding | None:
     for kind, leaf in sorted(leaves.items(), key=lambda pair: pair[1].not_after):
         ca_end = generation.authorities.signer(kind).not_after if generation else None
         days = leaf.days_left(now)
         problem = f"{owner}: a certificate {f'expires in {days} days' if days >= 0 else 'has expired'}"
         if is_due(leaf, ca_end, now):
-            return Coded("certificate-expiring", f"{problem}. Run `rotate-certs` to renew it")
+            return Finding("certificate-expiring", problem, run("rotate-certs").remark("to renew it"))
         if needs_attention(leaf, now):
-            return Coded("certificate-expiring", f"{problem}, with its CA. Run `rotate-certs --ca`")
+            return Finding("certificate-expiring", f"{problem}, with its CA", run("rotate-certs", ca=True))
     return None
 
 

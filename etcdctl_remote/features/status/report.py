@@ -10,8 +10,8 @@ from ...desired.inventory.model import ClusterSpec
 from ...observed.certificates.expiry import EXPIRY_WINDOW
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.faults import Fault, diagnose, member_of_row
-from ...observed.diagnosis.finding import Layer, StatusFinding
 from ...observed.diagnosis.mixed_versions import version_key
+from ...observed.diagnosis.selection import select
 from ...observed.diagnosis.split import describe_split
 from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.health import StatusRow
@@ -19,6 +19,7 @@ from ...observed.member.member_state import CORRUPT
 from ...observed.rows import alarms_by_member, outside_code, rows
 from ...observed.state import ClusterState, quorum
 from ...values.codes import Coded
+from ...values.finding import Finding, Layer
 from .status_advice import advise
 
 if TYPE_CHECKING:
@@ -47,7 +48,7 @@ class Status:
     tolerates: int | None
     """How many more voters may be lost; -1 if writes have stopped, None if unknown."""
     members: tuple[StatusRow, ...]
-    findings: tuple[StatusFinding, ...] = ()
+    findings: tuple[Finding, ...] = ()
     unhealthy: tuple[str, ...] = ()
     """The members that are unhealthy, or would not start again, and the nodes that the cluster has lost."""
     alarms: tuple[str, ...] = ()
@@ -68,7 +69,7 @@ class Status:
     protection: Protection | None = None
 
     def has_expiring_certificate(self, row: StatusRow) -> bool:
-        expiring = (finding for finding in self.findings if finding.advice.code == "certificate-expiring")
+        expiring = (finding for finding in self.findings if finding.code == "certificate-expiring")
         is_near_end = row.cert_days is not None and row.cert_days < EXPIRY_WINDOW.days
         # An attached cluster's findings are about files, and name no node.
         return any(
@@ -89,17 +90,9 @@ class Status:
 
 
 def status(
-    cluster: ClusterSpec,
-    state: ClusterState,
-    cert_days: Mapping[str, int | None],
-    served: str = "",
-    pending: Collection[str] = (),
-    explained: Collection[str] = (),
+    cluster: ClusterSpec, state: ClusterState, cert_days: Mapping[str, int | None], served: str = ""
 ) -> Status:
-    """Compute the whole report.
-
-    `cert_days` is by node; None or absent means not seen. `advise` documents the rest, `served` as `store_record`.
-    """
+    """Compute the whole report. `cert_days` is by node; None or absent means not seen. `served` is for `advise`."""
     members = rows(cluster, state, cert_days)
     return Status(
         cluster=cluster.name,
@@ -109,9 +102,7 @@ def status(
         split=bool(describe_split(state)),
         tolerates=None if _may_have_unseen_quorum(cluster, state) else state.tolerates,
         members=members,
-        findings=advise(
-            cluster, state, rows=members, store_record=served, pending=pending, explained=explained
-        ),
+        findings=select(advise(cluster, state, members, served)),
         unhealthy=_unhealthy(cluster, state, members),
         not_starting=tuple(row.name for row in members if _does_not_start(state, row)),
         alarms=tuple(sorted({kind for kinds in alarms_by_member(state).values() for kind in kinds})),

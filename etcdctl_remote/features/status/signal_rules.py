@@ -13,6 +13,8 @@ from itertools import pairwise
 
 from ...observed.state import HostState
 from ...remote.runners import Runner, StaticPod, Unit
+from ...values.finding import Finding, Layer
+from ...values.fix import Fix, by_hand, on_host, steps
 from ...values.quantities import pluralize, seconds
 from .log_events import SIGNALS, EventKind, Log
 
@@ -49,15 +51,11 @@ class StopEvidence:
         return [event.at for event in self.log.of(*kinds) if event.at > self.excused_until]
 
 
-@dataclass(frozen=True)
-class ToldToStop:
-    """The finding that something keeps stopping a member. `symptom` is worded to follow the member's name."""
-
-    symptom: str
-    fix: str
+def _stopped(evidence: StopEvidence, symptom: str, *fix: Fix | str) -> Finding:
+    return Finding("told-to-stop", symptom, steps(*fix), layer=Layer.WRITES).of(evidence.host.node)
 
 
-def told_to_stop(evidence: StopEvidence) -> ToldToStop | None:
+def told_to_stop(evidence: StopEvidence) -> Finding | None:
     """Say what keeps stopping the member; None if nothing does, or if the stops have ended."""
     runner = evidence.runner
     if isinstance(runner, StaticPod):
@@ -67,7 +65,7 @@ def told_to_stop(evidence: StopEvidence) -> ToldToStop | None:
     return _by_engine(evidence, runner)
 
 
-def _by_signal(evidence: StopEvidence) -> ToldToStop | None:
+def _by_signal(evidence: StopEvidence) -> Finding | None:
     """Find signals that were sent to etcd directly.
 
     One is enough if it explains why etcd is down: with `Restart=on-failure`, systemd does not start etcd again.
@@ -80,46 +78,51 @@ def _by_signal(evidence: StopEvidence) -> ToldToStop | None:
     last_but_one = min(stops[-2:])  # the only stop, if there is just one
     if any(event.at >= last_but_one for event in evidence.log.of(EventKind.TIMED_OUT)):
         return _by_timeout(evidence, stops)
-    return ToldToStop(
+    return _stopped(
+        evidence,
         f"{_how_often(evidence.host, stops)}, by a signal that did not come from systemctl",
-        f"look on {evidence.host.node} for a cron job, timer or watchdog that kills etcd. "
-        f"{_advise_journal(stops[-1])}",
+        f"look on {evidence.host.node} for a cron job, timer or watchdog that kills etcd",
+        _advise_journal(evidence, stops[-1]),
     )
 
 
-def _by_timeout(evidence: StopEvidence, stops: Sequence[float]) -> ToldToStop | None:
+def _by_timeout(evidence: StopEvidence, stops: Sequence[float]) -> Finding | None:
     """Report stops after a timeout, but only for a healthy member. For an unhealthy one, `status` quotes systemd anyway."""
     if not evidence.host.health.ok:
         return None
-    return ToldToStop(
+    return _stopped(
+        evidence,
         f"{_how_often(evidence.host, stops)}, by systemd after a timeout",
         f"check Type, TimeoutStartSec and RuntimeMaxSec in {evidence.runner}",
     )
 
 
-def _by_systemd(evidence: StopEvidence) -> ToldToStop | None:
+def _by_systemd(evidence: StopEvidence) -> Finding | None:
     stops = evidence.times(EventKind.STOPPING)
     if not (_is_loop(stops) and _stops_continue(evidence.host, stops)):
         return None
-    return ToldToStop(
+    return _stopped(
+        evidence,
         f"{_how_often(evidence.host, stops)}, through systemd",
         f"look on {evidence.host.node} for a cron job, timer or configuration manager that restarts {evidence.runner}, "
-        f"or a unit that it depends on. {_advise_journal(stops[-1])}",
+        f"or a unit that it depends on",
+        _advise_journal(evidence, stops[-1]),
     )
 
 
-def _by_engine(evidence: StopEvidence, container: Runner) -> ToldToStop | None:
+def _by_engine(evidence: StopEvidence, container: Runner) -> Finding | None:
     stops = evidence.times(*SIGNALS)
     if not (_is_loop(stops) and _stops_continue(evidence.host, stops)):
         return None
-    return ToldToStop(
+    return _stopped(
+        evidence,
         _how_often(evidence.host, stops),
-        f"look on {evidence.host.node} for a health check, cron job or timer that restarts {container}. "
-        f"{_advise_journal(stops[-1])}",
+        f"look on {evidence.host.node} for a health check, cron job or timer that restarts {container}",
+        _advise_journal(evidence, stops[-1]),
     )
 
 
-def _by_kubelet(evidence: StopEvidence, pod: StaticPod) -> ToldToStop | None:
+def _by_kubelet(evidence: StopEvidence, pod: StaticPod) -> Finding | None:
     """kubelet deletes all but the last logs. So a loop shows as a short run that a signal ended, after other restarts."""
     stops = evidence.times(*SIGNALS)
     restarts = evidence.kubelet.restarts
@@ -133,35 +136,42 @@ def _by_kubelet(evidence: StopEvidence, pod: StaticPod) -> ToldToStop | None:
         return None
     if running and not _stops_continue(evidence.host, (starts_before_stop[-1], stops[-1])):
         return None
-    return ToldToStop(
+    return _stopped(
+        evidence,
         f"was told to stop {pluralize(len(stops), 'time')} in the logs that kubelet has kept, last after running for "
         f"{seconds(stops[-1] - starts_before_stop[-1])}, and was restarted {restarts} times",
-        f"{_advise_drivers(evidence)}. {_advise_probe(pod)}. {_advise_journal(stops[-1])}",
+        _advise_drivers(evidence),
+        _advise_probe(pod),
+        _advise_journal(evidence, stops[-1]),
     )
 
 
-def _advise_drivers(evidence: StopEvidence) -> str:
+def _advise_drivers(evidence: StopEvidence) -> Fix:
     kubelet = evidence.kubelet
     if not (kubelet.driver and kubelet.containerd_driver):
-        return "check that kubelet and the container runtime have the same cgroup driver"
+        return by_hand("check that kubelet and the container runtime have the same cgroup driver")
     if kubelet.driver == kubelet.containerd_driver:
-        return f"kubelet and containerd are both set to the cgroup driver {kubelet.driver}, as they must be"
+        return by_hand(
+            f"leave the cgroup driver: kubelet and containerd are both set to {kubelet.driver}, as they must be"
+        )
     setting = "true" if kubelet.driver == "systemd" else "false"
-    return (
-        f"the cgroup drivers differ, which makes kubelet stop pods: kubelet is set to {kubelet.driver}, and containerd to "
-        f"{kubelet.containerd_driver}. Set SystemdCgroup = {setting} among runc's options in /etc/containerd/config.toml, "
-        f"then run `sudo systemctl restart containerd kubelet` on {evidence.host.node}"
+    edit = by_hand(
+        f"set SystemdCgroup = {setting} among runc's options in /etc/containerd/config.toml, because the cgroup drivers "
+        f"differ, which makes kubelet stop pods: kubelet is set to {kubelet.driver}, "
+        f"and containerd to {kubelet.containerd_driver}"
     )
+    return edit.then(on_host(evidence.host.node, "sudo systemctl restart containerd kubelet"))
 
 
 def _advise_probe(pod: StaticPod) -> str:
     if not pod.probes:
-        return f"{pod.manifest} has no probe that would stop etcd"
-    return f"kubelet stops etcd when a probe in {pod.manifest} fails: check {' and '.join(pod.probes)}"
+        return f"note that {pod.manifest} has no probe that would stop etcd"
+    return f"check {' and '.join(pod.probes)}: kubelet stops etcd when a probe in {pod.manifest} fails"
 
 
-def _advise_journal(at: float) -> str:
-    return f"`sudo journalctl --since @{at - 5:.0f} --until @{at + 1:.0f}` there shows what ran before the last stop"
+def _advise_journal(evidence: StopEvidence, at: float) -> Fix:
+    line = f"sudo journalctl --since @{at - 5:.0f} --until @{at + 1:.0f}"
+    return on_host(evidence.host.node, line, "see").which("shows what ran before the last stop")
 
 
 def _direct_signals(log: Log) -> Iterator[float]:

@@ -12,52 +12,43 @@ from ...desired.inventory.model import ClusterSpec
 from ...engine.rollout import pending_change
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.rollout.traces import has_traces, trace_paths
-from ...engine.session import histories
+from ...engine.session.histories import find_doubt
 from ...engine.session.session import Session
 from ...local.background import start_in_background
 from ...observed.certificates.unloadable_files import with_unusable
 from ...observed.clients.old_port import last_on_old_port
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.best_copy import DataDoubt, advise_rebuild
-from ...observed.diagnosis.data_loss import quorum_has_data
-from ...observed.diagnosis.finding import Layer, StatusFinding, seen_findings, select
-from ...observed.diagnosis.start_obstacles import fails_to_start
+from ...observed.diagnosis.selection import select
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Generation
-from ...values.codes import Coded
+from ...values.finding import ANY_MEMBER_FAULT, Finding, Layer, Trait, consequences, in_layer
+from ...values.fix import by_hand, run
 from ..backups.baselines import Fall, local_baselines, remember_fall, revision_fall
 from ..backups.known import known_backups
 from ..backups.newer_records import newer_records
 from ..compare.revisions import RevisionGap, observed_gap
 from ..unfinished.in_etcd import has_our_pause
-from ..unfinished.running import describe_running, is_being_done
+from ..unfinished.running import describe_running
 from . import fault_tolerance
 from .auth_faults import AuthFindings, ask_about_auth, not_checked
 from .client_urls import try_client_urls
-from .connection_faults import connection_faults
-from .connection_report import ConnectionFaults, PriorFindings
+from .connection_faults import ConnectionFaults, ConnectionScope, connection_faults
 from .during_restore import advise_during_restore
-from .failed_writes import WriteFault
 from .log_events import SLOW, Log
 from .open_access import unfinished_revocation, working_keys
-from .own_installation import not_ours, with_own_advice
+from .own_installation import installation_findings
 from .protection import Protection, judge_protection, timers_backups
 from .rejected_clients import rejected_clients
 from .renewal import advise_renewal, days_left, used_leaves
 from .report import Status
 from .report import status as report
-from .signal_rules import ToldToStop
 from .stop_signals import MINUTE, find_told_to_stop, read_recent_logs
 from .write_trial import write_faults
 
 if TYPE_CHECKING:
-    from ..unfinished.recorded import Left
     from .evidence.report import StatusEvidence
 
-MENDED_BY_MEMBER_CHANGE = ("even-voters", "schedule-incomplete")
-"""The codes of temporary faults during a member change, which that change mends at its end."""
-LEFTOVERS = ("restore-leftovers", "version-change-unfinished")
-"""The codes of unfinished changes that no other advice shows."""
 SLOW_EVENTS = 10
 """The number of slow events in a minute that is worth a note. A few are normal, for example after a start."""
 
@@ -70,15 +61,15 @@ class _StatusFacts:
     doubt: DataDoubt  # members whose data may be newer than the others', or must be replaced
     network: ConnectionFaults
     cert_days: Mapping[str, int | None]
-    unfinished: Sequence[Coded]
-    recorded: Sequence[Left]  # other work that the hosts record as begun, and not as ended
+    unfinished: Sequence[Finding]
+    recorded: Sequence[Finding]  # other work that the hosts record as begun, and not as ended
     logs: Mapping[str, Log]
-    write_faults: Sequence[WriteFault]
+    write_faults: Sequence[Finding]
     fall: Fall | None  # set if the revision has fallen below one that was recorded here
     gap: RevisionGap | None  # set if the members stay at different revisions
     auth: AuthFindings
     evidence: StatusEvidence | None
-    due_certificates: Sequence[StatusFinding]
+    due_certificates: Sequence[Finding]
     protection: Protection
 
     @property
@@ -91,48 +82,38 @@ def status(session: Session) -> Status:
     session.require_a_host()
     facts = _gather_facts(session)
     state = facts.state
-    network = facts.network
-    changing = (
-        *pending_change.advice(session.cluster, state),
-        *(name for left in facts.recorded for name in left.nodes),
-    )
-    last_endpoints = last_on_old_port(session.cluster, state, session.records.last)
-    result = report(
-        session.cluster,
-        state,
-        cert_days=facts.cert_days,
-        served=_formed_record(facts.generation, state),
-        pending=(*changing, *facts.doubt.nodes, *network.explained),
-        explained=network.wrong_certificates,
-    )
-    result = _with_connection_faults(result, state, network)
+    result = report(session.cluster, state, facts.cert_days, _formed_record(facts.generation, state))
+    result = _with_connection_faults(result, state, facts.network)
     _mention_slow_work(session, state, facts.logs)
-    told_to_stop = find_told_to_stop(session, state, facts.logs)
-    no_writes = [fault.node for fault in facts.write_faults]
-    on_members = _about_members(session, facts, result.findings)
-    which_history = (finding for finding in on_members if finding.advice.code == histories.CODE)
-    findings = select(  # drops advice that is dangerous, or only about a consequence
-        [
-            *which_history,  # the advice on data takes the members that answer for the cluster
-            *_about_data(session.cluster, facts),
-            *_about_writes(facts.write_faults, told_to_stop),
-            *seen_findings(Layer.UNFINISHED, _urgent_changes(state, facts.unfinished)),
-            *on_members,
-            *_about_recorded_work(facts.recorded, last_endpoints),
-            *facts.due_certificates,
-        ]
-    )
-    findings = _without_running_work(session, findings)
-    in_doubt = (*(facts.gap.minority if facts.gap else ()), *facts.doubt.nodes)
+    unwritable = (*facts.write_faults, *find_told_to_stop(session, state, facts.logs))
+    findings = select((*_about_cluster(session, facts, result.findings), *unwritable))
+    in_doubt = (node for finding in (*facts.doubt.findings, *unwritable) for node in finding.nodes)
     return replace(
         result,
         findings=facts.evidence.added_to(findings) if facts.evidence else findings,
-        unhealthy=tuple(dict.fromkeys((*in_doubt, *no_writes, *told_to_stop, *result.unhealthy))),
-        writes_fail=state.has_quorum and state.serving.keys() <= set(no_writes),
+        unhealthy=tuple(
+            dict.fromkeys((*(facts.gap.minority if facts.gap else ()), *in_doubt, *result.unhealthy))
+        ),
+        writes_fail=state.has_quorum and state.serving.keys() <= {fault.node for fault in facts.write_faults},
         last_change=session.records.last,
         copies=facts.doubt.copies,
         revision_fell=bool(facts.fall),
         protection=facts.protection,
+    )
+
+
+def _about_cluster(session: Session, facts: _StatusFacts, on_members: Sequence[Finding]) -> Iterator[Finding]:
+    state = facts.state
+    history = find_doubt(session.cluster, session.records, state)
+    if history and history.expulsion:  # the advice on members would take those that answer for the cluster
+        yield replace(history.finding, layer=Layer.DATA)
+    else:
+        yield from _about_members(session, facts, on_members)
+    yield from _about_data(session.cluster, facts)
+    yield from describe_running(session)
+    yield from in_layer(Layer.UNFINISHED, _urgent_changes(state, facts.unfinished))
+    yield from in_layer(
+        Layer.WARNING, (*facts.recorded, *_last_endpoints(session, state), *facts.due_certificates)
     )
 
 
@@ -165,14 +146,9 @@ def _gather_facts(session: Session) -> _StatusFacts:
         remember_fall(session, "status", reading_baselines.result(), fall)
     judging_data = start_in_background(_judge_data, session, state, revision_fell=bool(fall))
     unfinished = _list_unfinished(session, state, paused=state.has_quorum and reading_pause.result())
-    prior = PriorFindings(
-        trying_urls.result(),
-        explained_nodes=pending_change.advice(cluster, state),
-        expired=[name for name, days in cert_days.items() if (days or 0) < 0],
-        revision_fell=bool(fall),
-        restoring=_is_restoring(unfinished),
-    )
-    network = connection_faults(session, state, certificates, prior)
+    changing = pending_change.advice(cluster, state).keys()
+    scope = ConnectionScope(trying_urls.result(), changing, bool(fall), _is_restoring(unfinished))
+    network = connection_faults(session, state, certificates, scope)
     auth = asking_auth.result() if state.has_quorum else AuthFindings()
     now = datetime.now(UTC)
     leaves = {
@@ -216,100 +192,67 @@ def _ends_of_broken_links(state: ClusterState) -> list[str]:
     return [name for link in fault_tolerance.broken_links(state) for name in (link.first, link.second)]
 
 
-def _is_restoring(unfinished: Iterable[Coded]) -> bool:
+def _is_restoring(unfinished: Iterable[Finding]) -> bool:
     return any(change.code == "restore-unfinished" for change in unfinished)
 
 
-def _about_members(
-    session: Session, facts: _StatusFacts, on_members: Sequence[StatusFinding]
-) -> list[StatusFinding]:
+def _about_members(session: Session, facts: _StatusFacts, on_members: Sequence[Finding]) -> Iterator[Finding]:
     """Collect the causes, the advice on single members, and the warnings."""
     state = facts.state
     cluster = session.cluster
     restoring = _is_restoring(facts.unfinished)
-    member_changes = list(pending_change.unfinished_advice(cluster, state, session.records.removed_nodes))
-    findings = _with_open_changes(cluster, facts, _with_quorum_explained(cluster, facts, on_members))
+    yield from facts.network.findings
+    yield from pending_change.unfinished_advice(cluster, state, session.records.removed_nodes)
+    usual = (*on_members, *facts.auth.faults, *_open_changes(cluster, facts))
+    yield from advise_during_restore(cluster, state, usual) if restoring else usual
+    if facts.evidence and not restoring:
+        yield from facts.evidence.causes
     if has_store(cluster):
-        learners = (change for change in facts.unfinished if change.code == "learner")
-        findings = seen_findings(Layer.MEMBER, not_ours(session, state)) or findings  # it replaces the others
-        findings += seen_findings(Layer.MEMBER, learners)
-    changing = pending_change.advice(cluster, state)
-    causes = facts.evidence.causes if facts.evidence and not restoring else ()
-    causes = tuple(cause for cause in causes if changing.keys().isdisjoint(cause.nodes))
-    findings = [*causes, *facts.network.findings, *seen_findings(Layer.CONNECTION, member_changes), *findings]
+        yield from installation_findings(session, state)
+    yield from in_layer(Layer.WARNING, _warnings(session, facts, restoring=restoring))
+
+
+def _open_changes(cluster: ClusterSpec, facts: _StatusFacts) -> list[Finding]:
+    """Select the unfinished changes that the members' own answers do not show."""
+    codes = ["restore-leftovers", "version-change-unfinished"]
     if has_store(cluster):
-        findings = with_own_advice(session, state, findings)
-    if member_changes or any(left.advice.code == pending_change.CODE for left in facts.recorded):
-        findings = [finding for finding in findings if finding.advice.code not in MENDED_BY_MEMBER_CHANGE]
-    if facts.generation and state.has_quorum and not restoring:
-        findings += seen_findings(Layer.WARNING, unfinished_revocation(facts.generation, state))
-        findings += seen_findings(Layer.WARNING, working_keys(session, facts.generation))
+        codes.append("learner")
+    if not facts.state.may_have_quorum:
+        codes.append("mixed-versions")
+    return [change for change in facts.unfinished if change.code in codes]
+
+
+def _warnings(session: Session, facts: _StatusFacts, *, restoring: bool) -> Iterator[Finding]:
+    if facts.generation and facts.state.has_quorum and not restoring:
+        yield from unfinished_revocation(facts.generation, facts.state)
+        yield from working_keys(session, facts.generation)
     if facts.auth.lacks_certificates:
-        findings += seen_findings(Layer.WARNING, not_checked(cluster, restoring=restoring))
-    if facts.network.blamed_topics or any(
-        finding.layer is Layer.CONNECTION for finding in facts.network.findings
-    ):
-        return findings  # a member's own certificate may be the rejected one
-    return [*findings, *seen_findings(Layer.WARNING, rejected_clients(session, state, facts.logs))]
+        yield from not_checked(session.cluster, restoring=restoring)
+    if not facts.network.findings:  # otherwise a member's own certificate may be the rejected one
+        yield from rejected_clients(session, facts.state, facts.logs)
 
 
-def _with_quorum_explained(
-    cluster: ClusterSpec, facts: _StatusFacts, findings: Sequence[StatusFinding]
-) -> list[StatusFinding]:
-    """Put a lost quorum after its causes. If they explain it, its advice is dropped, but its code stays for scripts."""
-    state = facts.state
-    stopped = [host for host in state.hosts.values() if not host.unit.running]
-    stopped_cannot_start = stopped and not state.unreachable and all(map(fails_to_start, stopped))
-    is_explained = facts.network.explained or (stopped_cannot_start and quorum_has_data(cluster, state))
-
-    def after_causes(finding: StatusFinding) -> StatusFinding:
-        without_fix = Coded("no-quorum", "there is no quorum until that is corrected")
-        return replace(finding, layer=Layer.WARNING, advice=without_fix if is_explained else finding.advice)
-
-    is_consequence = is_explained or (stopped_cannot_start and not state.formed)
-    return [
-        after_causes(finding) if is_consequence and finding.advice.code == "no-quorum" else finding
-        for finding in findings
-    ]
-
-
-def _with_open_changes(
-    cluster: ClusterSpec, facts: _StatusFacts, findings: list[StatusFinding]
-) -> list[StatusFinding]:
-    state = facts.state
-    leftovers = (change for change in facts.unfinished if change.code in LEFTOVERS)
-    findings = [*findings, *seen_findings(Layer.MEMBER, (*facts.auth.faults, *leftovers))]
-    if _is_restoring(facts.unfinished):
-        findings = advise_during_restore(cluster, state, findings)
-    if not state.may_have_quorum:
-        # In any other case, the members' own answers have already produced a finding on mixed versions.
-        mixed_versions = (change for change in facts.unfinished if change.code == "mixed-versions")
-        findings += seen_findings(Layer.MEMBER, mixed_versions)
-    return findings
-
-
-def _about_data(cluster: ClusterSpec, facts: _StatusFacts) -> Iterator[StatusFinding]:
+def _about_data(cluster: ClusterSpec, facts: _StatusFacts) -> Iterator[Finding]:
     doubt = facts.doubt
-    yield from seen_findings(Layer.DATA, doubt.choice_advice, *doubt.ahead)
+    for finding in doubt.findings:  # the usual advice for these members would be wrong
+        yield replace(finding, layer=Layer.DATA, explains=consequences(finding.nodes, ANY_MEMBER_FAULT))
     if facts.fall:
         rebuild = advise_rebuild(doubt.copies or CopyRanking())
-        yield from seen_findings(Layer.DATA, [facts.fall.advice(cluster.name, rebuild)])
+        yield replace(facts.fall.finding(cluster.name, rebuild), layer=Layer.DATA)
     if facts.gap:
-        skipping = {fault.node for fault in facts.write_faults if fault.skips_entries}  # log entries
+        skipping = {fault.node for fault in facts.write_faults if fault.has(Trait.SKIPS_ENTRIES)}
         is_explained = skipping and skipping.issuperset(facts.gap.minority)
-        yield from seen_findings(Layer.MEMBER if is_explained else Layer.DATA, [facts.gap.advice])
-    for name, advice in doubt.replacements.items():
-        yield from seen_findings(Layer.DATA, [advice], name)
+        yield replace(facts.gap.finding, layer=Layer.MEMBER if is_explained else Layer.DATA)
 
 
-def _about_writes(
-    faults: Iterable[WriteFault], told_to_stop: Mapping[str, ToldToStop]
-) -> Iterator[StatusFinding]:
-    for fault in faults:
-        yield from seen_findings(Layer.WRITES, [fault.advice], fault.node)
-    for name, stops in told_to_stop.items():
-        advice = Coded("told-to-stop", f"{name} {stops.symptom}").with_fix(stops.fix, ": ")
-        yield from seen_findings(Layer.WRITES, [advice], name)
+def _last_endpoints(session: Session, state: ClusterState) -> Iterator[Finding]:
+    for name, reason in last_on_old_port(session.cluster, state, session.records.last).items():
+        yield Finding(
+            "last-endpoint",
+            reason,
+            by_hand("keep it running").also(run("deploy").remark("to finish")),
+            nodes=(name,),
+        )
 
 
 def _judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -> DataDoubt:
@@ -323,17 +266,17 @@ def _judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -
 
 def _with_connection_faults(result: Status, state: ClusterState, network: ConnectionFaults) -> Status:
     """Count broken links in the fault tolerance, and mark the nodes that fail."""
-    unusable = tuple(dict.fromkeys((*network.unusable, *result.unhealthy)))
-    result = replace(result, unhealthy=unusable, links=network.links)
+    unusable = (
+        node for finding in network.findings if finding.has(Trait.BLOCKS_CLIENTS) for node in finding.nodes
+    )
+    result = replace(result, unhealthy=(*unusable, *result.unhealthy), links=network.links)
     if result.tolerates is None:  # it is unknown how many members may fail
         return result
-    unhealthy = tuple(
-        dict.fromkeys((*result.unhealthy, *_ends_of_broken_links(state), *network.wrong_certificates))
-    )
+    unhealthy = (*result.unhealthy, *_ends_of_broken_links(state))
     return replace(result, tolerates=fault_tolerance.tolerates(state), unhealthy=unhealthy)
 
 
-def _list_unfinished(session: Session, state: ClusterState, *, paused: bool) -> list[Coded]:
+def _list_unfinished(session: Session, state: ClusterState, *, paused: bool) -> list[Finding]:
     if not (paused or session.found_unfinished or has_traces(session.cluster, state)):
         return []
     from ..unfinished.changes import unfinished_changes  # noqa: PLC0415 (slow to load)
@@ -341,7 +284,7 @@ def _list_unfinished(session: Session, state: ClusterState, *, paused: bool) -> 
     return unfinished_changes(session, state)
 
 
-def _list_recorded(session: Session, state: ClusterState, unfinished: Iterable[Coded]) -> list[Left]:
+def _list_recorded(session: Session, state: ClusterState, unfinished: Iterable[Finding]) -> list[Finding]:
     if not session.records.unfinished:
         return []
     from ..unfinished.recorded import work_left  # noqa: PLC0415 (slow to load)
@@ -349,22 +292,7 @@ def _list_recorded(session: Session, state: ClusterState, unfinished: Iterable[C
     return work_left(session, state, {change.code for change in unfinished})
 
 
-def _about_recorded_work(
-    recorded: Iterable[Left], last_endpoints: Mapping[str, str]
-) -> Iterator[StatusFinding]:
-    yield from seen_findings(Layer.WARNING, (left.advice for left in recorded))
-    for name, reason in last_endpoints.items():
-        advice = Coded("last-endpoint", reason).with_fix("keep it running, and finish with `deploy`", ": ")
-        yield from seen_findings(Layer.WARNING, [advice], name)
-
-
-def _without_running_work(session: Session, findings: Sequence[StatusFinding]) -> tuple[StatusFinding, ...]:
-    """Say that a task is running, in place of the advice to finish it."""
-    others = (finding for finding in findings if not is_being_done(session, finding.advice))
-    return select([*seen_findings(Layer.UNFINISHED, describe_running(session)), *others])
-
-
-def _urgent_changes(state: ClusterState, unfinished: Iterable[Coded]) -> list[Coded]:
+def _urgent_changes(state: ClusterState, unfinished: Iterable[Finding]) -> list[Finding]:
     """Select the unfinished changes that are reported before all other advice.
 
     An unfinished adoption is among them only if no member has lost its data.

@@ -14,9 +14,10 @@ from ...remote.host import Command, Host
 from ...remote.lock import busy_file
 from ...remote.runners import StaticPod
 from ...values import untrusted
+from ...values.finding import Finding
 from . import log_events
 from .log_events import Log
-from .signal_rules import WINDOW, Kubelet, StopEvidence, ToldToStop, told_to_stop
+from .signal_rules import WINDOW, Kubelet, StopEvidence, told_to_stop
 
 MINUTE = 60
 RECENT_LOG = 11 * MINUTE
@@ -38,22 +39,20 @@ def read_recent_logs(session: Session, state: ClusterState) -> dict[str, Log]:
     return logs
 
 
-def find_told_to_stop(
-    session: Session, state: ClusterState, logs: Mapping[str, Log]
-) -> dict[str, ToldToStop]:
-    """Return, by node, the members that something keeps stopping. An etcd that has run for `WINDOW` seconds is left out."""
+def find_told_to_stop(session: Session, state: ClusterState, logs: Mapping[str, Log]) -> list[Finding]:
+    """Report the members that something keeps stopping. An etcd that has run for `WINDOW` seconds is left out."""
     suspects = {name: state.hosts[name] for name in logs if _stopped_lately(state.hosts[name])}
     findings, _ = session.fleet.ask(
         suspects, lambda host: _examine(session, host, logs[host.node]), "look for stop signals"
     )
-    return {name: finding for name, finding in findings.items() if finding}
+    return list(filter(None, findings.values()))
 
 
 def _stopped_lately(host: HostState) -> bool:
     return host.installed is not None and (not host.unit.running or (host.unit.age or 0) < WINDOW)
 
 
-def _examine(session: Session, observed: HostState, log: Log) -> ToldToStop | None:
+def _examine(session: Session, observed: HostState, log: Log) -> Finding | None:
     host = session.fleet.hosts[observed.node]
     runner = session.observer.placement(observed.node).runner
     evidence = StopEvidence(observed, runner, log)

@@ -19,8 +19,9 @@ from ...observed.state import ClusterState
 from ...plan.requests.choice import member_api
 from ...remote.host import Command, Host
 from ...values import untrusted
+from ...values.finding import Finding
 from . import failed_writes
-from .failed_writes import WAIT, WriteFault, WriteTimeouts
+from .failed_writes import WAIT, WriteTimeouts
 
 QUICK = 1.0
 """Seconds to wait for the test write over our open connection. Then the host sends another, and waits `WAIT` seconds."""
@@ -29,7 +30,7 @@ LOOK_AFTER = 2.0
 _CUT_LOG = re.compile(r"[0-9a-f]{16}-[0-9a-f]{16}\.wal\.broken")  # etcd's copy of a log file that it has cut
 
 
-def write_faults(session: Session, state: ClusterState) -> list[WriteFault]:
+def write_faults(session: Session, state: ClusterState) -> list[Finding]:
     """Send a test write through every member that serves reads, and explain those that time out."""
     if not state.has_quorum:
         return _faults_of_only_member(session, state)
@@ -43,7 +44,7 @@ def write_faults(session: Session, state: ClusterState) -> list[WriteFault]:
     return failed_writes.explain(session.cluster, WriteTimeouts(state, state_during, waiting, cut_logs))
 
 
-def _faults_of_only_member(session: Session, state: ClusterState) -> list[WriteFault]:
+def _faults_of_only_member(session: Session, state: ClusterState) -> list[Finding]:
     """If a cluster's only member is silent, see if etcd has cut its log. Among several, silence may be a lost quorum."""
     if len(state.up_but_not_serving) != 1 or state.voter_count(len(session.cluster.nodes)) != 1:
         return []

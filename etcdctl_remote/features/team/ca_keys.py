@@ -10,12 +10,14 @@ from ...observed.host.change_record import Record
 from ...pki.generation import BUNDLES, Generation
 from ...plan.step import Plan
 from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import run
 from . import by_certificates
 
-NOT_LOCKED_OUT = Coded(
+NOT_LOCKED_OUT = Finding(
     "ca-replacement-unfinished",
-    "a recipient who was removed from `pki.shared` keeps access, because members trust a CA from before the removal: "
-    "run `rotate-certs --ca`",
+    "a recipient who was removed from `pki.shared` keeps access, because members trust a CA from before the removal",
+    run("rotate-certs", ca=True),
 )
 
 
@@ -43,7 +45,7 @@ def unshared_refusal(policy: TaskPolicy, reason: str) -> Refused:
     )
 
 
-def pending_lockout(session: Session) -> list[Coded]:
+def pending_lockout(session: Session) -> list[Finding]:
     """Report a removed recipient who still has access."""
     return [NOT_LOCKED_OUT] if removed_recipient_has_access(session) else []
 

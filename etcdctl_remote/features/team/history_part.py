@@ -57,4 +57,4 @@ class HistoryPart(Part):
 
 
 def refusal(doubt: HistoryDoubt) -> Refused:
-    return mark_unchanged(Refused(Coded(CODE, doubt.seen), doubt.fix))
+    return mark_unchanged(Refused.of(doubt.finding))

@@ -37,6 +37,8 @@ from ...observed.host.change_record import Author, Entry, InventoryEntry
 from ...plan.step import Plan
 from ...values.codes import Coded, code_of
 from ...values.dangers import Circumstance, Danger, Purpose
+from ...values.finding import Finding, anywhere
+from ...values.fix import by_hand
 
 
 @dataclass(frozen=True)
@@ -210,10 +212,10 @@ def _was_replaced(cluster: ClusterSpec, applied: Mapping[str, InventoryEntry], d
     return _is_upgrade(difference) or difference.by.task == "downgrade"
 
 
-def moved_elsewhere(session: Session) -> dict[str, Coded]:
+def moved_elsewhere(session: Session) -> dict[str, Finding]:
     """Advise on each node that another folder has moved away from its address in this inventory."""
     return {
-        node: Coded("inventory-outdated", f"{revert}: {FETCH}")
+        node: Finding("inventory-outdated", str(revert), by_hand(FETCH), explains=anywhere("new-address"))
         for revert in unseen_changes(session)
         if (node := node_of_address(revert.key))
     }

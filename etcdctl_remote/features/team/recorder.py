@@ -149,7 +149,7 @@ class Recorder:
         generation = self._session.certs.readable()
         newly_exposed = last_record is not None and last_record.exposed != self._record.exposed
         if newly_exposed and generation and exposed_cas.trusts_exposed_ca(generation, self._record):
-            self._session.ui.warn(ca_keys.NOT_LOCKED_OUT)
+            self._session.ui.warn(ca_keys.NOT_LOCKED_OUT.sentence)
         for part in (
             self._report_unshared(),
             ca_keys.exposed_by_replacement(self._generation_at_start, generation, self._record),

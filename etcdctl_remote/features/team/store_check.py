@@ -23,6 +23,7 @@ from ...observed.state import quorum
 from ...pki import history
 from ...pki.generation import Generation
 from ...values.codes import Coded
+from ...values.fix import Fix, by_hand, run, steps, when
 from . import by_certificates
 
 Behind = Mapping[str, Author | None]
@@ -195,22 +196,26 @@ def _by_author(behind: Behind) -> Iterator[str]:
         yield f"the {parts} were changed by {author or 'a run that left no record'}"
 
 
-def advise(session: Session, policy: TaskPolicy | None = None) -> str:
+def advise(session: Session, policy: TaskPolicy | None = None) -> Fix:
     """Say how to catch up, and what is left if the newer store is lost.
 
     Commands for the other folder have no backticks, because the output adds this folder's `-i` to commands in backticks.
     """
     last = session.records.last
+    take = by_hand(
+        "replace it with the newer one: run the task certs.backup in the folder that made that change"
+    )
     ways = [
-        "replace it with the newer one: run the task certs.backup in the folder that made that change, then "
-        "`certs.restore --from FILE` here, and take that folder's inventory too"
+        take.then(run("certs.restore", from_="FILE").remark("here")).also("take that folder's inventory too")
     ]
     if session.cluster.pki.shared and last and last.unshared:
-        ways.append("A deploy in that folder also helps: it writes the missing file to `pki.shared.at`")
+        ways.append(
+            by_hand("a deploy in that folder also helps: it writes the missing file to `pki.shared.at`")
+        )
     elif session.cluster.pki.shared and session.records.shared:
-        ways = ["follow the warning above: it says why the shared store was not taken"]
+        ways = [by_hand("follow the warning above: it says why the shared store was not taken")]
     if any(host.directory for host in session.records.hosts.values()):
-        ways.append("Only if the newer store is lost for good, run `certs.restore --from-hosts`")
+        ways.append(when("only if the newer store is lost for good", run("certs.restore", from_hosts=True)))
     if policy and policy.outdated is not None:
-        ways.append("To go on with this copy, add `--outdated`; the plan lists what comes back")
-    return ". ".join(ways)
+        ways.append(by_hand("to go on with this copy, add `--outdated`; the plan lists what comes back"))
+    return steps(*ways)

@@ -18,10 +18,12 @@ from ...engine.rollout.traces import versions_on_hosts
 from ...engine.session.session import Session
 from ...observed.diagnosis.mixed_versions import advise_one_version, downgrade_notes
 from ...observed.diagnosis.other_clusters import describe_other_data
-from ...observed.diagnosis.remedies import Remedy, wording_of
+from ...observed.diagnosis.remedies import wording_of
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState
-from ...values.codes import Coded, with_code
+from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import Fix, run, steps, when
 from ..attach.installation.record import read_restores
 from ..patroni.resume import still_paused
 from ..team.ca_keys import pending_lockout
@@ -29,10 +31,10 @@ from ..team.outdated_folder import advise_catching_up
 from .in_store import ca_replacement
 from .passwords import password_changes
 from .recorded import work_left
-from .running import is_being_done
+from .running import describe_running
 
 
-def unfinished_changes(session: Session, state: ClusterState) -> list[Coded]:
+def unfinished_changes(session: Session, state: ClusterState) -> list[Finding]:
     """List the unfinished changes, the most urgent first. `state` must include the files that `trace_paths` names."""
     return [
         *unfinished_restore(session, state),
@@ -49,11 +51,12 @@ def unfinished_changes(session: Session, state: ClusterState) -> list[Coded]:
 def last_lines(session: Session, state: ClusterState) -> list[Coded]:
     """List what is observed and what the hosts have recorded, without the work of a run that is going on."""
     observed = unfinished_changes(session, state)
-    recorded = (left.advice for left in work_left(session, state, {change.code for change in observed}))
-    return [*(change for change in observed if not is_being_done(session, change)), *recorded]
+    recorded = work_left(session, state, {change.code for change in observed})
+    passing = {code for running in describe_running(session) for _, code in running.explains}
+    return [change.sentence for change in (*observed, *recorded) if change.code not in passing]
 
 
-def unfinished_restore(session: Session, state: ClusterState) -> Iterator[Coded]:
+def unfinished_restore(session: Session, state: ClusterState) -> Iterator[Finding]:
     if has_store(session.cluster):  # a managed cluster; an attached one has another kind of record
         note = restore_state.read_note(session.cluster, state)
     else:
@@ -61,44 +64,45 @@ def unfinished_restore(session: Session, state: ClusterState) -> Iterator[Coded]
         note = restores.note(state.hosts)
         yield from _leftovers(state, restores.returned_hosts)
     if note and not note.done:
-        yield Coded("restore-unfinished", f"{note} has not finished: {_advise_ending(session, note)}")
+        yield _advise_ending(session, note)
 
 
-def _leftovers(state: ClusterState, returned_hosts: Collection[str]) -> Iterator[Coded]:
+def _leftovers(state: ClusterState, returned_hosts: Collection[str]) -> Iterator[Finding]:
     """Report the hosts that missed the end of a restore. Skip a host with other data, for which `start` would fail."""
+    fix = run("start").which("starts whatever is still stopped there, and removes the working files")
     for name, host in state.hosts.items():
         if name in returned_hosts and not describe_other_data(state, host):
-            yield Coded(
-                "restore-leftovers",
-                f"{name} has missed the last steps of a restore: run `start`, which starts whatever is still stopped "
-                "there, and removes the working files",
-            )
+            yield Finding("restore-leftovers", f"{name} has missed the last steps of a restore", fix)
 
 
-def _advise_ending(session: Session, note: RestoreNote) -> str:
+def _advise_ending(session: Session, note: RestoreNote) -> Finding:
     """Name the commands that end a run. An outdated folder can start the members, but cannot do the last steps."""
-    advice = restore_state.advice(note)
+    unfinished = restore_state.unfinished(note)
     catching_up = advise_catching_up(session)  # empty if this folder is up to date
     if not catching_up:
-        return advice
+        return unfinished
     if note.serving:
-        return (
-            f"its data is in place, but {catching_up}. Only after that, run `start`, which keeps all writes"
+        return replace(
+            unfinished,
+            fix=steps(catching_up, when("only after that", run("start").which("keeps all writes"))),
         )
-    return f"{advice}. Its last steps have to wait, because {catching_up}"
+    return replace(unfinished, fix=steps(unfinished.fix, when("before its last steps", catching_up)))
 
 
-def _adoption(state: ClusterState) -> Iterator[Coded]:
+def _adoption(state: ClusterState) -> Iterator[Finding]:
     if adoption := describe_adoption(state.hosts):
         # A host that is not adopted yet counts as unreachable, because it is foreign. That is no reason to wait.
         unreachable = {
             name: why for name, why in state.unreachable.items() if name not in state.foreign_hosts
         }
-        precondition = _precondition(replace(state, unreachable=unreachable))
-        yield Coded("adoption-unfinished", f"{adoption}: {precondition}{ADOPTION_ADVICE}")
+        yield Finding(
+            "adoption-unfinished",
+            adoption,
+            _once_healthy(replace(state, unreachable=unreachable), ADOPTION_ADVICE),
+        )
 
 
-def _member_changes(session: Session, state: ClusterState) -> Iterator[Coded]:
+def _member_changes(session: Session, state: ClusterState) -> Iterator[Finding]:
     """List the open member changes. A task leaves a note, and an addition by hand leaves only a learner."""
     cluster = session.cluster
     yield from pending_change.unfinished_advice(cluster, state, session.records.removed_nodes)
@@ -106,27 +110,26 @@ def _member_changes(session: Session, state: ClusterState) -> Iterator[Coded]:
     for node in cluster.nodes:
         member = member_of(cluster, state, node)
         if member and member.learner and node.name not in noted_joins:
-            advice = wording_of(cluster, state).say(Remedy.PROMOTE, node.name)
-            yield Coded("learner", f"{node.name} is still joining: {advice}")
+            yield Finding(
+                "learner", f"{node.name} is still joining", wording_of(cluster, state).promote(node.name)
+            )
 
 
-def _version_change(session: Session, state: ClusterState) -> Iterator[Coded]:
+def _version_change(session: Session, state: ClusterState) -> Iterator[Finding]:
     cluster = session.cluster
     if not allows(cluster, "upgrade"):
         return
-    versions = {f"on {node}": version for node, version in sorted(versions_on_hosts(cluster, state).items())}
+    versions = dict(sorted(versions_on_hosts(cluster, state).items()))
     if downgrades := list(downgrade_notes(state)):
-        yield from with_code("downgrade-unfinished", downgrades)
+        yield from downgrades
     elif len(set(versions.values())) > 1:
-        by_node = ", ".join(f"{version} {place}" for place, version in versions.items())
-        advice = advise_one_version(versions.values(), cluster.version)
-        yield Coded(
-            "mixed-versions", f"a change of etcd's version ({by_node}): {_precondition(state)}{advice}"
-        )
+        by_node = ", ".join(f"{version} on {node}" for node, version in versions.items())
+        fix = _once_healthy(state, advise_one_version(versions.values(), cluster.version))
+        yield Finding("mixed-versions", f"a change of etcd's version ({by_node})", fix)
     elif versions and _is_unrecorded_upgrade(session, version := max(versions.values())):
-        text = f"all members have etcd {version}, but the upgrade has not ended"
-        yield Coded(
-            "version-change-unfinished", f"{text}: {_precondition(state)}run `upgrade --to {version}`"
+        problem = f"all members have etcd {version}, but the upgrade has not ended"
+        yield Finding(
+            "version-change-unfinished", problem, _once_healthy(state, run("upgrade", to=str(version)))
         )
 
 
@@ -140,7 +143,7 @@ def _is_unrecorded_upgrade(session: Session, running: Version) -> bool:
     return running > written and recorded is not None and recorded.value == str(written)
 
 
-def _precondition(state: ClusterState) -> str:
-    """Return the words that postpone advice, if a member must be repaired before a rolling change can continue."""
+def _once_healthy(state: ClusterState, fix: Fix | str) -> Fix:
+    """Postpone a fix, if a member must be repaired before a rolling change can continue."""
     healthy = not state.unreachable and state.serving.keys() == state.hosts.keys()
-    return "" if healthy else "once all members are healthy again, "
+    return when("" if healthy else "once all members are healthy again", fix)

@@ -11,21 +11,20 @@ from ...errors import Problem
 from ...pki.generation import Generation, State
 from ...pki.rotation import title, unfinished_ca_notes
 from ...pki.store import Store
-from ...values.codes import Coded, with_code
+from ...values.finding import Finding
+from ...values.fix import run, when
 
 
-def ca_replacement(generation: Generation | None) -> Iterator[Coded]:
+def ca_replacement(generation: Generation | None) -> Iterator[Finding]:
     if generation and generation.rotation and generation.rotation.state is State.NEW_LEAVES:
-        yield Coded(
-            "ca-replacement-unfinished",
-            f"a CA is being replaced ({title(State.NEW_LEAVES)}), and the old CA is still trusted. When every "
-            "client has a certificate from the new CA, run `rotate-certs --ca`",
-        )
+        problem = f"a CA is being replaced ({title(State.NEW_LEAVES)}), and the old CA is still trusted"
+        fix = when("when every client has a certificate from the new CA", run("rotate-certs", ca=True))
+        yield Finding("ca-replacement-unfinished", problem, fix)
     else:
-        yield from with_code("ca-replacement-unfinished", unfinished_ca_notes(generation))  # any other stage
+        yield from unfinished_ca_notes(generation)  # any other stage
 
 
 def report_from_store(cluster: ClusterSpec, ui: UserInterface) -> None:
     if ui.unfinished:  # the callback that shows them; None if no report is wanted
         with suppress(Problem):
-            ui.unfinished(list(ca_replacement(Store.beside(cluster).load())))
+            ui.unfinished([change.sentence for change in ca_replacement(Store.beside(cluster).load())])

@@ -11,10 +11,11 @@ from ...etcd.api.gateway import MemberApi
 from ...observed.clients.accounts import is_ours
 from ...observed.member.auth import client_of, user_names
 from ...pki.clients import passwords
-from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import run
 
 
-def password_changes(session: Session) -> list[Coded]:
+def password_changes(session: Session) -> list[Finding]:
     """Report the clients whose old password still works. Never fails."""
     cluster = session.cluster
     if not (cluster.auth and cluster.clients):
@@ -34,10 +35,10 @@ def password_changes(session: Session) -> list[Coded]:
         return unfinished
 
     return [
-        Coded(
+        Finding(
             "password-change-unfinished",
-            f"the change of the password of {name} has not finished, so the old password still works: "
-            f"run `deploy`, while all hosts of {name} are reachable",
+            f"the change of the password of {name} has not finished, so the old password still works",
+            run("deploy").remark(f"while all hosts of {name} are reachable"),
         )
         for name in ask_first_member(session, read_waiting) or ()
     ]

@@ -7,7 +7,7 @@ dropped, and the next change then records its end. What cannot be observed count
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...desired.inventory import reader
@@ -19,8 +19,9 @@ from ...observed.host.change_record import Work
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState, Data
 from ...plan.step import Plan
-from ...values.codes import Coded
 from ...values.ending import BY_DEPLOY, UNRECORDED, Ending
+from ...values.finding import Finding
+from ...values.fix import run, run_call, steps, when
 from ...values.quantities import join_words
 from ..team.taking_over import OUTAGES, VERSION_TASKS, member_changes
 from .running import OWN_CODES
@@ -31,22 +32,13 @@ ROLLING = ("restart", "reboot", "defrag", *VERSION_TASKS)
 """The tasks that need all members healthy."""
 
 
-@dataclass(frozen=True)
-class Left:
-    """The advice on one piece of unfinished work."""
-
-    advice: Coded
-    nodes: frozenset[str] = frozenset()
-    """The nodes for which other advice could undo the work."""
-
-
-def work_left(session: Session, state: ClusterState, shown: Collection[str]) -> list[Left]:
+def work_left(session: Session, state: ClusterState, shown: Collection[str]) -> list[Finding]:
     """Name each recorded work with the command that finishes it. Skip it if one of the `shown` codes reports it."""
     if any(code in shown for code in REBUILDS):
         return []
     records = session.records
     cluster = replace(session.cluster, version=reader.load(session.cluster.source).version)
-    by_command: dict[str, Left] = {}
+    by_command: dict[str, Finding] = {}
     for work in list(records.unfinished):
         if _is_shown(work, state, shown):
             continue
@@ -140,26 +132,32 @@ def _has_plan(session: Session) -> bool:
     return plan is None or bool(plan) or plan.incomplete
 
 
-def _describe(work: Work, rest: Ending, session: Session, state: ClusterState) -> Left:
+def _describe(work: Work, rest: Ending, session: Session, state: ClusterState) -> Finding:
     by = work.by
     began = f"{by.task[:40]}, begun by {by.who[:100]} on {by.at[:10]} at {by.at[11:16]} UTC, has not finished"
-    fix = f"{_precondition(rest, session, state)}run `{rest}`"
+    fix = when(_precondition(rest, session, state), run_call(rest))
     if rest.has(UNRECORDED):
-        fix += ", with the same --run as before"
+        fix = fix.remark("with the same --run as before")
     if rest.task in OUTAGES and not rest.has("delete-data"):
         has_lost_data = any(host.data is not Data.MEMBER for host in state.hosts.values())
         is_undone = rest.task == "destroy" and has_lost_data
-        fix += f". To keep the cluster, run `{'destroy --undo' if is_undone else 'start'}`"
+        fix = steps(
+            fix, when("to keep the cluster", run("destroy", undo=True) if is_undone else run("start"))
+        )
     if rest.task in VERSION_TASKS:
-        return Left(Coded("version-change-unfinished", began).with_fix(fix, ": "))
+        return Finding("version-change-unfinished", began, fix)
     if changes := member_changes(rest):
         change = changes[0]
         if change.joining in state.unreachable:
-            fix += f". If {change.joining} is lost permanently, run `remove-node --name {change.joining}`"
+            fix = steps(
+                fix, when(f"if {change.joining} is lost permanently", run("remove-node", name=change.joining))
+            )
         leaving = (node for node in session.cluster.nodes if node.name == change.leaving)
-        removed = frozenset(node.name for node in leaving if not member_of(session.cluster, state, node))
-        return Left(Coded("member-change-unfinished", began).with_fix(fix, ": "), removed)
-    return Left(Coded("change-unfinished", began).with_fix(fix, ": "))
+        removed = [node.name for node in leaving if not member_of(session.cluster, state, node)]
+        return Finding(
+            "member-change-unfinished", began, fix, explains=pending_change.put_aside_by_change(removed)
+        )
+    return Finding("change-unfinished", began, fix)
 
 
 def _precondition(rest: Ending, session: Session, state: ClusterState) -> str:
@@ -169,12 +167,12 @@ def _precondition(rest: Ending, session: Session, state: ClusterState) -> str:
     if rest == BY_DEPLOY:
         needed = [name for name in needed if name not in session.cluster.leaving]
     if absent := sorted(name for name in needed if name in state.unreachable):
-        return f"once {join_words(absent)} {'is' if len(absent) == 1 else 'are'} reachable, "
+        return f"once {join_words(absent)} {'is' if len(absent) == 1 else 'are'} reachable"
     if rest.task in ROLLING and state.serving.keys() != state.hosts.keys():
-        return "once all members are healthy again, "
+        return "once all members are healthy again"
     if rest.task in ("deploy", "rotate-certs") and not _has_current_store(session):
-        return f"in a folder with the current certs/{session.cluster.name}, "
+        return f"in a folder with the current certs/{session.cluster.name}"
     plan = _plan_of_deploy(session) if rest.task in ("deploy", "readdress", "rotate-certs") else None
     if plan is not None and plan.left_out and not plan.steps:
-        return f"{join_words(plan.left_out)} cannot be updated, and `plan` says why; when that is fixed, "
+        return f"{join_words(plan.left_out)} cannot be updated, and `plan` says why; when that is fixed"
     return ""

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from ...engine.session.session import Session
-from ...values.codes import Coded
+from ...values.finding import Finding, Layer, anywhere
+from ...values.fix import by_hand
 
 _OF_MEMBERS = ("member-change-unfinished", "learner")
 _OF_VERSIONS = ("mixed-versions", "downgrade-unfinished", "upgrade-unfinished")
@@ -21,15 +22,18 @@ OWN_CODES = {
 OF_ANY_TASK = ("patroni-paused",)
 
 
-def is_being_done(session: Session, advice: Coded) -> bool:
-    """Whether the advice is about a state that the running task passes through."""
-    holder = session.records.running
-    return holder is not None and advice.code in (*OWN_CODES.get(holder.task, ()), *OF_ANY_TASK)
-
-
-def describe_running(session: Session) -> list[Coded]:
+def describe_running(session: Session) -> list[Finding]:
     holder = session.records.running
     if holder is None:
         return []
-    text = f"{holder.task[:40]}, begun by {holder.who[:100]}, is still running"
-    return [Coded("change-running", text).with_fix("wait until it has ended", ": ")]
+    problem = f"{holder.task[:40]}, begun by {holder.who[:100]}, is still running"
+    passing = anywhere(*OWN_CODES.get(holder.task, ()), *OF_ANY_TASK)
+    return [
+        Finding(
+            "change-running",
+            problem,
+            by_hand("wait until it has ended"),
+            layer=Layer.RUNNING,
+            explains=passing,
+        )
+    ]

@@ -15,7 +15,7 @@ from ...engine.rollout.canary import connect
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
 from ...errors import Refused
-from ...observed.diagnosis.remedies import Remedy, wording_of
+from ...observed.diagnosis.remedies import wording_of
 from ...observed.member.member_state import CORRUPT, NO_ID
 from ...observed.rows import alarms_by_member
 from ...observed.state import ClusterState
@@ -28,7 +28,7 @@ from .steps.upkeep import RaiseCorruptAlarm
 
 def refuse_different(session: Session, consent: Consent, state: ClusterState) -> str:
     """Compare the members' data; raises Refused if it differs. Return a warning about members not compared."""
-    replace_command = partial(wording_of(session.cluster, state).say, Remedy.REPLACE)
+    replace_command = wording_of(session.cluster, state).replace
     silent = {  # the id of each member that does not serve, by name
         membership.member_label(state, member): member.id
         for member in state.members
@@ -38,7 +38,7 @@ def refuse_different(session: Session, consent: Consent, state: ClusterState) ->
         if CORRUPT in alarms_by_member(state).get(id, ()):
             raise Refused(
                 f"{name} raised the alarm {CORRUPT} and does not respond, so its data cannot be checked",
-                _then_rerun(f"run {replace_command(name)} to copy the data from the other members"),
+                _then_rerun(f"{replace_command(name)} to copy the data from the other members"),
             )
     comparison = compare_hashes(session, state) if consent.dry_run else compare_serving(session, state)
     if comparison.has_mismatch:

@@ -74,7 +74,7 @@ def observe_databases(
     }:
         raise Refused(
             f"the data of {', '.join(removed)} was removed while etcd was running; no member was defragmented",
-            f"run {rescue_commands(cluster, state, min(removed))}",
+            rescue_commands(cluster, state, min(removed)),
             removed,
         )
     healthy = tuple(name for name in state.installed if state.hosts[name].health.ok and name in nodes)

@@ -88,7 +88,7 @@ def _keep_stopped(session: Session) -> str:
         for name, host in session.observe().hosts.items():
             if host.overrides and host.unit.stopped:
                 stay_stopped(session.fleet.hosts[name])
-                return f"{name} stays stopped, because {host.overrides[0].symptom}. Once that is corrected, run `start`"
+                return f"{name} stays stopped, because {host.overrides[0].problem}. Once that is corrected, run `start`"
     return ""
 
 

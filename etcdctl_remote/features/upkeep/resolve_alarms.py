@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import partial, reduce
 
 from ...desired.inventory.model import ClusterSpec
 from ...engine.confirmation import confirm_and_execute
@@ -37,6 +37,7 @@ from ...plan.permit import Permit, risks
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Note, Plan, Stage
 from ...values.dangers import Circumstance, Danger
+from ...values.fix import Fix, run
 from ...values.quantities import size
 from . import compact, defrag_steps
 from .corrupt_data import refuse_different
@@ -178,11 +179,13 @@ def refuse_missing_voters(cluster: ClusterSpec, state: ClusterState, plan: Plan)
         return
     with_data = [name for name in away if name in state.hosts and state.hosts[name].data is Data.MEMBER]
     lost = [name for name in away if name not in with_data]
-    fixes = [wording_of(cluster, state).say(Remedy.START)] if with_data else []
+    fixes = [str(wording_of(cluster, state).start())] if with_data else []
     if lost:
         replacements = {place.lost: place.command for place in vacancies(cluster, state)}
-        removing = ", ".join(replacements.get(name) or f"`remove-node --name {name}`" for name in lost)
-        fixes.append(f"bring back {' and '.join(lost)} (if permanently lost, run {removing})")
+        removing = reduce(
+            Fix.also, (replacements.get(name) or run("remove-node", name=name) for name in lost)
+        )
+        fixes.append(f"bring back {' and '.join(lost)} (if permanently lost, {removing})")
     raise Refused(
         f"{', '.join(away)} {'does' if len(away) == 1 else 'do'} not respond, so no other member can be taken out "
         "of service for a defragmentation. The alarm stays active; nothing was changed",
@@ -202,7 +205,7 @@ def refuse_full(cluster: ClusterSpec, state: ClusterState, nodes: Collection[str
     }
     if at_quota:
         how = wording_of(cluster).say(Remedy.DELETE_KEYS)
-        raising = dict.fromkeys(advise_raising(state.hosts[name]) for name in at_quota)
+        raising = dict.fromkeys(str(advise_raising(state.hosts[name])) for name in at_quota)
         fix = f"delete keys ({how}), or {'; '.join(raising)}"
         raise Failed(
             "the keys fill the whole quota even after compaction and defragmentation, so the alarm stays active",

@@ -14,7 +14,7 @@ def alarms_table(alarms: Alarms) -> Table:
             alarm.node or "-",
             f"{alarm.member:x}" if alarm.member else "-",
             Cell(alarm.kind, "red"),
-            Cell(alarm.fix, "yellow"),
+            Cell(alarm.advice, "yellow"),
         )
         for alarm in alarms.active
     )
@@ -34,7 +34,7 @@ def alarms_document(alarms: Alarms) -> dict[str, object]:
                 "node": alarm.node,
                 "id": f"{alarm.member:x}" if alarm.member else None,
                 "alarm": alarm.kind,
-                "fix": alarm.fix,
+                "fix": alarm.advice,
             }
             for alarm in alarms.active
         ],

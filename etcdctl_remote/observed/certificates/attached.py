@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
+from dataclasses import replace
 
-from ...values.codes import Coded
+from ...values.finding import Finding, Layer, consequences
 from .expiry import EXPIRY_WINDOW
 from .leaf_checks import date_flaws
 from .on_node import OwnersCertificate
@@ -32,23 +33,21 @@ def rows(survey: Survey) -> Iterator[Row]:
         yield Row(node, "server", DISK, faults=(Flaw(Validity.NOT_SEEN, why, "see `status`"),))
 
 
-def advice(survey: Survey, blamed: Collection[tuple[str, str]] = ()) -> Iterator[Coded]:
-    """Yield a line of `status` for each unreadable or expiring file, except the (node, path) pairs it has `blamed`."""
+def findings(survey: Survey) -> Iterator[Finding]:
+    """Report each unreadable or expiring file. If it has expired, that stands for the connections that fail."""
     for node, on_node in survey.nodes.items():
         by_path = {
             file.path: file for file in (*on_node.attached_files, *on_node.other_clients) if file.is_used
         }
         for file in by_path.values():
-            if (node, file.path) in blamed:
-                continue
             for flaw in _file_flaws(survey, node, file):
-                problem = f"{node}: {file.path}: {flaw.symptom}"
+                finding = flaw.finding(file.path, other_code="needs-repair").of(node, ": ")
+                finding = replace(finding, topic=file.path, layer=Layer.CONNECTION)
                 if flaw.verdict is Validity.EXPIRED:
-                    yield Coded("certificate-expired", problem).with_fix(flaw.fix)
-                elif flaw.verdict is Validity.EXPIRING:
-                    yield Coded("certificate-expiring", problem).with_fix(flaw.fix)
-                else:
-                    yield Coded("needs-repair", problem).with_fix(flaw.fix)
+                    finding = replace(
+                        finding, layer=Layer.IDENTITY, explains=consequences([node], finding.code)
+                    )
+                yield finding
 
 
 def wrong_names(node: str, file: OwnersCertificate) -> Flaw:

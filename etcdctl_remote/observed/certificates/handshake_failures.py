@@ -10,7 +10,8 @@ from collections.abc import Iterator, Mapping
 from ...desired.inventory.model import ClusterSpec
 from ...pki import chain, rotation
 from ...pki.profiles import Kind
-from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import run, when
 from ..host.addresses import addresses_in
 from ..state import ClusterState
 from . import leaf_checks
@@ -18,34 +19,33 @@ from .on_node import NodeCertificates
 from .pem_files import parse_bundle
 from .report_model import CLIENT_CA, PEER_CA, Survey
 
-_EFFECT = "so new connections fail. Do not restart any member"
+_EFFECT = "so new connections fail"
+_WARNING = ("Do not restart any member",)
 
 
-def certificate_causes(survey: Survey) -> dict[str, Coded]:
+def certificate_causes(survey: Survey) -> dict[str, Finding]:
     """Return the advice for each affected node. Nodes with the same cause share one sentence."""
     nodes = {name: on_node for name, on_node in survey.nodes.items() if on_node.files}
     if not survey.generation or not any(_kinds_in_use(survey)):  # no certificate store, or no port with TLS
         return {}
     if rotation.expired_ports(survey.generation.authorities, survey.now):
         end = min(ca.not_after for ca in survey.generation.authorities.by_port.values())
-        text = (
-            f"the CA has expired ({end:%Y-%m-%d %H:%M} UTC), {_EFFECT}: run "
-            f"`rotate-certs`, which creates a new CA and restarts all members together"
-        )
+        problem = f"the CA has expired ({end:%Y-%m-%d %H:%M} UTC), {_EFFECT}"
+        fix = run("rotate-certs").which("creates a new CA and restarts all members together")
         affected = [name for name, on_node in nodes.items() if _ca_expired(survey, on_node)]
-        return dict.fromkeys(affected, Coded("certificate-expired", text))
+        return dict.fromkeys(affected, Finding("certificate-expired", problem, fix, _WARNING))
     descriptions = {}
     for name, on_node in nodes.items():
         if description := next(_foreign_leaves(survey, on_node), ""):
             descriptions[name] = description
     problems = " and ".join(f"{name} has {description}" for name, description in sorted(descriptions.items()))
-    fix = "run `rotate-certs`, which gives each node its own again"
-    return dict.fromkeys(descriptions, Coded("wrong-certificate", f"{problems}, {_EFFECT}: {fix}"))
+    fix = run("rotate-certs").which("gives each node its own again")
+    return dict.fromkeys(descriptions, Finding("wrong-certificate", f"{problems}, {_EFFECT}", fix, _WARNING))
 
 
 def uncertified_addresses(
     cluster: ClusterSpec, state: ClusterState, on_disk: Mapping[str, NodeCertificates]
-) -> Iterator[tuple[str, Coded]]:
+) -> Iterator[tuple[str, Finding]]:
     """Find the members that run at an address which their certificate lacks, as after an edit of their unit."""
     stalled_with_files = on_disk.keys() & state.installed.keys() & set(state.up_but_not_serving)
     for name in sorted(stalled_with_files):
@@ -55,10 +55,10 @@ def uncertified_addresses(
             continue
         for address in addresses_in([endpoint]) - leaves[0].names:
             problem = f"{name} listens on {address}, but {on_disk[name].place}/server.crt lacks that address"
-            fix = "run `rotate-certs`, and then `readdress` for the stored peer URL"
+            fix = run("rotate-certs").then(run("readdress").remark("for the stored peer URL"))
             if cluster.node(name).address != address:
-                fix = f"if that is its new address, write it into `nodes.{name}`, {fix}"
-            yield name, Coded("wrong-certificate", f"{problem}, so clients reject it: {fix}")
+                fix = when("if that is its new address", f"write it into `nodes.{name}`").then(fix)
+            yield name, Finding("wrong-certificate", f"{problem}, so clients reject it", fix)
 
 
 def _kinds_in_use(survey: Survey) -> Iterator[Kind]:

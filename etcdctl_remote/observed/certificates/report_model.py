@@ -8,6 +8,9 @@ from datetime import datetime, timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
+from ...values.finding import Finding
+from ...values.fix import by_hand
+
 if TYPE_CHECKING:
     from ...desired.inventory.model import ClusterSpec
     from ...pki.clients.issued import Issued
@@ -69,6 +72,13 @@ class Flaw:
     fix: str
     store_is_behind: bool = False
     """Whether the node has something newer than the certificate store."""
+
+    def finding(self, subject: str, other_code: str) -> Finding:
+        """Report this flaw of `subject` outside the table of `certs`. `other_code` is for a flaw that is not about dates."""
+        code = "certificate-expired" if self.verdict is Validity.EXPIRED else other_code
+        if self.verdict is Validity.EXPIRING:
+            code = "certificate-expiring"
+        return Finding(code, f"{subject}: {self.symptom}", by_hand(self.fix))
 
 
 @dataclass(frozen=True)

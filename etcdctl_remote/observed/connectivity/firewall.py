@@ -14,6 +14,7 @@ from typing import Literal
 from ... import scripts
 from ...remote.fleet import Fleet
 from ...remote.host import Command, Host
+from ...values.fix import NO_FIX, Fix, by_hand, on_host, steps
 
 Side = Literal["INPUT", "OUTPUT"]
 
@@ -21,9 +22,9 @@ READ_RULES = Command(
     scripts.load("preflight/firewall"), about="read the firewall rules", writes=False, timeout=10
 )
 
-SAVE_RULES_ADVICE = (
-    "then save the rules in that host's usual way, or a reboot restores the old ones. "
-    "If the port stays closed, open it in the firewall between the hosts"
+SAVE_RULES_ADVICE = steps(
+    NO_FIX.then("save the rules in that host's usual way, or a reboot restores the old ones"),
+    "if the port stays closed, open it in the firewall between the hosts",
 )
 
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_-]{0,63}")
@@ -115,7 +116,7 @@ def opening_commands(source: HostRules, target: HostRules, port: int) -> Iterato
             yield from ((end.node, command) for command in _nft_commands(end, side, packet))
 
 
-def advise_without_rule(node: str, services: Collection[str], sources: Iterable[str], port: int) -> str:
+def advise_without_rule(node: str, services: Collection[str], sources: Iterable[str], port: int) -> Fix:
     """Give the ufw or firewalld commands that open a port, if one of the two is active."""
     addresses = list(dict.fromkeys(sources))
     rule = "firewall-cmd --permanent --add-rich-rule='rule family={} source address={} port port={} protocol=tcp accept'"
@@ -125,11 +126,10 @@ def advise_without_rule(node: str, services: Collection[str], sources: Iterable[
         commands = [rule.format("ipv6" if ":" in address else "ipv4", address, port) for address in addresses]
         commands.append("firewall-cmd --reload")
     else:
-        return (
-            f"No rule that blocks the port was found on {node}: open it in the firewall between the hosts, "
-            "or check `nft list ruleset` and `iptables -S` on that host"
-        )
-    return f"On {node}: " + "; ".join(commands)
+        return by_hand(
+            f"open port {port} in the firewall between the hosts, because no rule that blocks it was found on {node}"
+        ).or_else("check `nft list ruleset` and `iptables -S` on that host")
+    return on_host(node, "; ".join(f"sudo {command}" for command in commands))
 
 
 def _iptables_match(packet: Packet) -> str:

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
-from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import on_host, steps
 from ...values.quantities import join_words
-from ..basis import Basis
 from .attempt import Reach
-from .cause import ConnectionCause
 from .firewall import SAVE_RULES_ADVICE, HostRules, Rules, advise_without_rule, opening_commands
 from .path_rules import Hop
 from .setup import Port
 
 
-def firewall_causes(blocked: Sequence[Hop], side: Port) -> Iterator[ConnectionCause]:
+def firewall_causes(blocked: Sequence[Hop], side: Port) -> Iterator[Finding]:
     """Yield a cause for each host whose rules may block these connections. If no rule does, blame the target."""
     hops: dict[str, list[Hop]] = {}
     commands: dict[str, dict[str, None]] = {}  # by node; the inner dict is an ordered set
@@ -26,18 +26,14 @@ def firewall_causes(blocked: Sequence[Hop], side: Port) -> Iterator[ConnectionCa
             hops.setdefault(node, []).append(hop)
     for node, node_hops in sorted(hops.items()):
         if node in commands:
-            fix = f"on {node}, run `{'; '.join(commands[node])}`; {SAVE_RULES_ADVICE}"
+            fix = steps(on_host(node, "; ".join(commands[node])), SAVE_RULES_ADVICE)
         else:
             sources = [_source_end(hop).address for hop in node_hops]
             first = node_hops[0]
             fix = advise_without_rule(node, _target_end(first).rules.services, sources, first.url.port)
-        problem = f"{node}: {_describe(node_hops)}"
-        symptom = (
-            Coded("no-peer-link", problem) if side is Port.PEER else Coded("client-port-closed", problem)
-        )
-        yield ConnectionCause(
-            node, f"firewall {side}", symptom, fix, Basis.SEEN, side=side, victims=_victims(node_hops, side)
-        )
+        code = "no-peer-link" if side is Port.PEER else "client-port-closed"
+        finding = Finding(code, _describe(node_hops), fix, topic=f"firewall {side}", traits=side.trait)
+        yield replace(finding.of(node, ": "), victims=_victims(node_hops, side))
 
 
 def _source_end(hop: Hop) -> HostRules:
@@ -61,7 +57,7 @@ def _describe(hops: Sequence[Hop]) -> str:
     )
     drops = any(hop.attempt.reply.outcome is Reach.TIMEOUT for hop in hops)
     effect = "drops the packets" if drops else "rejects the connection"
-    return f"{'; '.join(ways)}. etcd listens there, so a firewall {effect}"
+    return f"{'; '.join(ways)}, although etcd listens there, so a firewall {effect}"
 
 
 def _victims(hops: Sequence[Hop], side: Port) -> frozenset[str]:

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from ...desired.host import identity
-from ...values.codes import Coded
+from ...values.basis import Basis
+from ...values.finding import Finding
+from ...values.fix import Fix, run, steps, when
 from ...values.quantities import join_words
-from ..basis import Basis
 from ..diagnosis.first_identity import FirstIdentity
 from ..member.member_state import Member
 from . import differences
-from .cause import IDENTITY, ConnectionCause
+from .cause import IDENTITY, at
 from .evidence import ConnectionEvidence, MemberFacts
 from .setup import Port, urls_in
 
@@ -20,7 +22,7 @@ _FOUNDING = ("initial-cluster", "initial-cluster-token", Port.PEER.advertise)
 STATE_FLAG = "initial-cluster-state"
 
 
-def former_founders(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
+def former_founders(evidence: ConnectionEvidence, member: MemberFacts) -> Finding | None:
     """Blame data whose member list differs from `initial-cluster`. If it never served, no member change explains that."""
     setup = member.setup
     stored = {url for entry in member.member_list for url in urls_in(*entry.peer_urls)}
@@ -32,14 +34,14 @@ def former_founders(evidence: ConnectionEvidence, member: MemberFacts) -> Connec
         f"{member.node} ignores {setup.place('initial-cluster')}: its data keeps the identity of a first start with "
         f"the members {join_words(sorted(stored))}"
     )
-    symptom = Coded("first-identity", problem)
-    fix = _advise_new_start(member, ours=())
-    return ConnectionCause(
-        member.node, IDENTITY, symptom, fix, Basis.CERTAIN, victims=frozenset({member.node})
-    )
+    return _about_data(member, Finding("first-identity", problem, _advise_new_start(member, ours=())))
 
 
-def other_clusters(evidence: ConnectionEvidence) -> Iterator[ConnectionCause]:
+def _about_data(member: MemberFacts, finding: Finding) -> Finding:
+    return at(member, IDENTITY, replace(finding, basis=Basis.CERTAIN))
+
+
+def other_clusters(evidence: ConnectionEvidence) -> Iterator[Finding]:
     """Find the members whose first start created another cluster, and that have never started in this one."""
     clusters: dict[int, list[MemberFacts]] = {}
     for member in (*evidence.members.values(), *evidence.outsiders):
@@ -58,7 +60,7 @@ def other_clusters(evidence: ConnectionEvidence) -> Iterator[ConnectionCause]:
             yield _former_cluster(member, ours) or _other_cluster(member, ours, listed)
 
 
-def _former_cluster(member: MemberFacts, ours: Sequence[MemberFacts]) -> ConnectionCause | None:
+def _former_cluster(member: MemberFacts, ours: Sequence[MemberFacts]) -> Finding | None:
     """Recognise the last member of a cluster in which the others have served too. It may have the only copy of the keys."""
     entries = (other.entry_in(member.member_list) for other in ours)
     if not (member.observed.ids_in_log and any(entry and entry.started for entry in entries)):
@@ -69,16 +71,18 @@ def _former_cluster(member: MemberFacts, ours: Sequence[MemberFacts]) -> Connect
     problem = f"{node} has the data of the cluster in which {others} have served before, and they have begun another one"
     if revisions := [other.observed.endpoint.revision for other in ours if other.observed.endpoint]:
         problem += f", which is at revision {max(revisions)}"
-    if any(other.may_be_restored for other in ours):
-        problem += ". That cluster has been restored or used, so its data may be the newer"
-    fix = (
-        f"delete nothing, and first check whether the new cluster has your keys. If so, stop {node}, move its member/ "
-        f"aside, and run `replace-node --name {node}`. If not, {node} may have the only copy of your keys. To go back to "
-        f"its data and give up all later writes, run `backup`, stop etcd on {others}, move their folders member/ aside, "
-        f'set cluster_id to "{cluster_id:x}" in the inventory, and run `status`'
+    is_used = any(other.may_be_restored for other in ours)
+    details = ("That cluster has been restored or used, so its data may be the newer",) if is_used else ()
+    go_back = run("backup").then(
+        f'stop etcd on {others}, move their folders member/ aside, set cluster_id to "{cluster_id:x}" in the inventory'
     )
-    symptom = Coded("wrong-data", problem)
-    return ConnectionCause(node, IDENTITY, symptom, fix, Basis.CERTAIN, victims=frozenset({node}))
+    fix = steps(
+        "delete nothing, and first check whether the new cluster has your keys",
+        when("if so", f"stop {node}, move its member/ aside").also(run("replace-node", name=node)),
+        when("if not", f"{node} may have the only copy of your keys"),
+        when("to go back to its data and give up all later writes", go_back.also(run("status"))),
+    )
+    return _about_data(member, Finding("wrong-data", problem, fix, details))
 
 
 def _list_has_changed(ours: Sequence[MemberFacts], listed: Sequence[Member]) -> bool:
@@ -87,62 +91,50 @@ def _list_has_changed(ours: Sequence[MemberFacts], listed: Sequence[Member]) -> 
     return identity.cluster_id(entry.id for entry in listed) not in cluster_ids
 
 
-def _other_cluster(
-    member: MemberFacts, ours: Sequence[MemberFacts], listed: Sequence[Member]
-) -> ConnectionCause:
+def _other_cluster(member: MemberFacts, ours: Sequence[MemberFacts], listed: Sequence[Member]) -> Finding:
     setup = member.setup
     others = [other.setup for other in ours]
     problem = f"{setup.node} has begun another cluster than {join_words(other.node for other in others)}"
     fix = _advise_new_start(member, ours)
-    afterwards = (
-        f"That is not enough, because its data keeps the identity of its first start. Afterwards, {fix}"
-    )
+    afterwards = when("afterwards, because its data keeps the identity of its first start", fix)
     must_join = _list_has_changed(ours, listed)  # then its list of members rightly differs from the others'
     odd = [flag for flag in differences.odd_flags(setup, others) if flag in _FOUNDING]
     if must_join and setup.flags.get(STATE_FLAG) != "existing":
         problem += f": it has to join their cluster, but {differences.describe(setup, (), [STATE_FLAG])}"
-        fix = f"set {setup.place(STATE_FLAG)} to existing. {afterwards}"
+        fix = steps(f"set {setup.place(STATE_FLAG)} to existing", afterwards)
     elif odd and not must_join:
         problem += f": {differences.describe(setup, others, odd)}"
-        fix = f"correct {differences.places(setup, odd)}. {afterwards}"
+        fix = steps(f"correct {differences.places(setup, odd)}", afterwards)
     else:
         problem += (
             ": its settings agree now, but its data keeps the identity of a first start with other settings"
         )
-    return ConnectionCause(
-        setup.node,
-        IDENTITY,
-        Coded("first-identity", problem),
-        fix,
-        Basis.CERTAIN,
-        victims=frozenset({setup.node}),
+    return _about_data(member, Finding("first-identity", problem, fix))
+
+
+def _advise_new_start(member: MemberFacts, ours: Sequence[MemberFacts]) -> Fix:
+    """Advise an empty start only if the member looks new. Among restored members it would serve without their keys."""
+    if member.looks_new and not any(other.may_be_restored for other in ours):
+        return _advise_moving(member, member.node)
+    move = when("if not", f"stop it, move {member.setup.flags['data-dir']}/member aside")
+    return steps(
+        "find out whether its data has keys that you need", move.also(run("replace-node", name=member.node))
     )
 
 
-def _advise_new_start(member: MemberFacts, ours: Sequence[MemberFacts]) -> str:
-    """Advise an empty start only if the member looks new. Among restored members it would serve without their keys."""
-    flags = member.setup.flags
-    if not member.looks_new or any(other.may_be_restored for other in ours):
-        return (
-            "find out whether its data has keys that you need. If not, stop it, move "
-            f"{flags['data-dir']}/member aside, and run `replace-node --name {member.node}`"
-        )
-    return _advise_moving(member, member.node)
-
-
-def advise_after_correction(evidence: ConnectionEvidence) -> Iterator[str]:
-    """Advise how members that never served can drop a wrong member list. Members with the same command share a line."""
-    nodes: dict[str, list[MemberFacts]] = {}
+def advise_after_correction(evidence: ConnectionEvidence) -> Fix:
+    """Advise how members that never served can drop a wrong member list. Members with the same command share a step."""
+    groups: dict[Fix, list[MemberFacts]] = {}
     for member in evidence.members.values():
         if member.has_data:
-            nodes.setdefault(_advise_moving(member, hosts=""), []).append(member)  # keyed by the advice
-    if nodes:
-        yield "That is not enough, because the data keeps the identity of the first start"
-    for group in nodes.values():
-        yield f"Afterwards, {_advise_moving(group[0], join_words(member.node for member in group))}"
+            groups.setdefault(_advise_moving(member, hosts=""), []).append(member)
+    moves = steps(
+        *(_advise_moving(group[0], join_words(each.node for each in group)) for group in groups.values())
+    )
+    return moves and when("afterwards, because the data keeps the identity of the first start", moves)
 
 
-def _advise_moving(member: MemberFacts, hosts: str) -> str:
+def _advise_moving(member: MemberFacts, hosts: str) -> Fix:
     flags = member.setup.flags
     wal = flags.get("wal-dir", "")
     return FirstIdentity(hosts, flags["name"], member.setup.runner, flags["data-dir"], wal).advise_moving()

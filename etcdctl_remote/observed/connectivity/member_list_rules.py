@@ -3,21 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from ...values import untrusted
-from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import run, steps, when
 from ...values.quantities import join_words
-from ..basis import Basis
 from ..member.member_state import Member
 from ..state import quorum
 from . import differences
-from .cause import MEMBER_LIST, ConnectionCause
+from .cause import MEMBER_LIST, at
 from .evidence import ConnectionEvidence, MemberFacts
 from .setup import Port, Url, urls_in
 from .sockets import as_address
 
 
-def absent_voters_cause(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
+def absent_voters_cause(evidence: ConnectionEvidence, member: MemberFacts) -> Finding | None:
     """Show the member list of an unready member, if all of the inventory's hosts are too few for its quorum."""
     is_list_shown = any(
         each.observed.members or each.observed.own_members for each in evidence.members.values()
@@ -34,14 +35,12 @@ def absent_voters_cause(evidence: ConnectionEvidence, member: MemberFacts) -> Co
         f"{member.node} waits for {needed} of the {len(voters)} voters in its data, but no host of the inventory "
         f"runs {absent}"
     )
-    fix = (
-        "start what is missing, and add its host to `nodes`. A member that was added later needs initial-cluster-state "
-        "existing. Only if it will never run, run `recover`"
+    fix = steps(
+        "start what is missing, and add its host to `nodes`",
+        "give initial-cluster-state existing to a member that was added later",
+        when("only if it will never run", run("recover")),
     )
-    symptom = Coded("not-in-inventory", problem)
-    return ConnectionCause(
-        member.node, MEMBER_LIST, symptom, fix, Basis.SEEN, victims=frozenset({member.node})
-    )
+    return at(member, MEMBER_LIST, Finding("not-in-inventory", problem, fix))
 
 
 def _describe(entry: Member) -> str:
@@ -50,7 +49,7 @@ def _describe(entry: Member) -> str:
     return untrusted.quotable(text)
 
 
-def former_url_causes(evidence: ConnectionEvidence) -> list[ConnectionCause]:
+def former_url_causes(evidence: ConnectionEvidence) -> list[Finding]:
     """Blame peer URLs that were changed only in the settings, if the other voters are too few for a quorum."""
     members = evidence.members.values()
     may_serve = any(
@@ -88,16 +87,12 @@ def _is_seen_to_fail(evidence: ConnectionEvidence, url: Url) -> bool:
     return url.is_local or any(f"dial tcp {address_and_port}" in text for text in complaints)
 
 
-def _former_url_cause(
-    evidence: ConnectionEvidence, member: MemberFacts, urls: Sequence[Url]
-) -> ConnectionCause:
+def _former_url_cause(evidence: ConnectionEvidence, member: MemberFacts, urls: Sequence[Url]) -> Finding:
     setting = differences.describe(member.setup, (), [Port.PEER.advertise])
-    problem = (
-        f"the member list in the data still has {member.node} at {join_words(urls)}, where its "
-        f"peers do not reach it. {setting}, but etcd reads that only at its first start"
+    problem = f"the member list in the data still has {member.node} at {join_words(urls)}, where its peers do not reach it"
+    recover = run("recover").which("rebuilds the cluster with the settings' URLs")
+    details = (f"{setting}, but etcd reads that only at its first start",)
+    finding = Finding(
+        "new-address", problem, when("unless the listed address can work again", recover), details
     )
-    fix = "unless the listed address can work again, run `recover`, which rebuilds the cluster with the settings' URLs"
-    symptom = Coded("new-address", problem)
-    return ConnectionCause(
-        member.node, MEMBER_LIST, symptom, fix, Basis.SEEN, victims=frozenset(evidence.members)
-    )
+    return replace(at(member, MEMBER_LIST, finding), victims=frozenset(evidence.members))

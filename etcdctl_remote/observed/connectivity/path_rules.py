@@ -8,12 +8,13 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, replace
 
-from ...values.codes import Coded
+from ...values.basis import Basis
+from ...values.finding import Finding, Trait
+from ...values.fix import Fix, by_hand, run, see, steps, when
 from ...values.quantities import join_words
-from ..basis import Basis
 from . import differences, identity_rules, tls_rules
 from .attempt import Reach
-from .cause import DEPLOY, ConnectionCause
+from .cause import at, edit
 from .evidence import Attempt, ConnectionEvidence, MemberFacts
 from .host_facts import ListeningSocket
 from .routes import proxy_variable
@@ -93,16 +94,19 @@ class Hop:
         founders = self.source.setup.place("initial-cluster")
         return f"{self.source.node} knows {target.node} at {self.url}, from {founders} or a member change"
 
-    def cause(self, node: str, topic: str, problem: str, fix: str) -> ConnectionCause:
-        if self.side is Port.CLIENT:
-            return ConnectionCause(
-                node, topic, Coded("client-url-fails", problem), fix, self.basis, side=self.side
-            )
-        victims = frozenset({self.source.node, self.target.node})
-        return ConnectionCause(node, topic, Coded("no-peer-link", problem), fix, self.basis, victims=victims)
+    def cause(
+        self, member: MemberFacts, topic: str, problem: str, fix: Fix | str, traits: Trait = Trait.NONE
+    ) -> Finding:
+        """Blame one end. Only a failed connection between peers makes members unhealthy."""
+        code = "no-peer-link" if self.side is Port.PEER else "client-url-fails"
+        victims = (self.source.node, self.target.node) if self.side is Port.PEER else ()
+        cause = at(
+            member, topic, Finding(code, problem, steps(fix), basis=self.basis), self.side.trait | traits
+        )
+        return replace(cause, victims=frozenset(victims))
 
 
-def first_fault(hop: Hop) -> ConnectionCause | None:
+def first_fault(hop: Hop) -> Finding | None:
     """Return the first thing that is wrong with a failed connection. Firewalls are checked later."""
     if hop.basis is Basis.INFERRED and hop.side is Port.PEER and hop.is_linked:
         return None  # the members are linked, so the inference is wrong
@@ -111,23 +115,23 @@ def first_fault(hop: Hop) -> ConnectionCause | None:
     return _name_fault(hop) or _address_fault(hop) or _listener_fault(hop) or _route_fault(hop)
 
 
-def _name_fault(hop: Hop) -> ConnectionCause | None:
+def _name_fault(hop: Hop) -> Finding | None:
     name = hop.url.host
     route = hop.attempt.route
     source = hop.source.node
     setting = hop.target.setup.place(hop.side.advertise)
     if hop.attempt.unresolved:
-        fix = f"correct DNS or /etc/hosts. If the name is wrong, {_advise_url(hop)}"
-        return hop.cause(source, "names", f"{source} cannot resolve {name}: {hop.url_origin}", fix)
+        fix = steps("correct DNS or /etc/hosts", when("if the name is wrong", _advise_url(hop)))
+        return hop.cause(hop.source, "names", f"{source} cannot resolve {name}: {hop.url_origin}", fix)
     if route is None or hop.url.is_address or hop.url.is_local or route.address in hop.target.host.addresses:
         return None
     line = f" (line {route.hosts_line} of /etc/hosts)" if route.hosts_line else ""
     problem = f"{name} resolves to {route.address} on {source}{line}, but {hop.target.node} has {_addresses(hop.target)}"
-    fix = f"correct DNS or /etc/hosts, or else {setting}. Behind NAT, open etcd's ports on the way"
-    return hop.cause(source, "names", f"{problem}{_untried_note(hop)}", fix)
+    fix = steps(f"correct DNS or /etc/hosts, or else {setting}", "behind NAT, open etcd's ports on the way")
+    return hop.cause(hop.source, "names", f"{problem}{_untried_note(hop)}", fix)
 
 
-def _address_fault(hop: Hop) -> ConnectionCause | None:
+def _address_fault(hop: Hop) -> Finding | None:
     route = hop.attempt.route
     target = hop.target
     if route is None or not target.host.addresses or route.address in target.host.addresses:
@@ -145,10 +149,11 @@ def _address_fault(hop: Hop) -> ConnectionCause | None:
         problem = f"{hop.url_origin}, which is an address of {owner}"
     else:
         problem = f"{hop.url_origin}, but its host has {_addresses(target)}{_untried_note(hop)}"
-        fix = f"unless NAT or a load balancer forwards that address, {fix}"
-    wrong_at_source = hop.side is Port.PEER and hop.url not in target.setup.urls(hop.side.advertise)
-    cause = hop.cause(hop.source.node if wrong_at_source else target.node, hop.side.advertise, problem, fix)
-    return replace(cause, needs_restart=True, fix_if_managed=DEPLOY) if hop.side is Port.CLIENT else cause
+        fix = when("unless NAT or a load balancer forwards that address", fix)
+    if hop.side is Port.CLIENT:
+        return hop.cause(target, hop.side.advertise, problem, edit(target, fix), Trait.NEEDS_RESTART)
+    is_wrong_at_source = hop.url not in target.setup.urls(hop.side.advertise)
+    return hop.cause(hop.source if is_wrong_at_source else target, hop.side.advertise, problem, fix)
 
 
 def _addresses(member: MemberFacts) -> str:
@@ -159,17 +164,17 @@ def _untried_note(hop: Hop) -> str:
     return ", so it was not tried" if hop.attempt.reply.outcome is Reach.UNTRIED else ""
 
 
-def _advise_url(hop: Hop) -> str:
+def _advise_url(hop: Hop) -> Fix:
     setup = hop.target.setup
     if hop.side is Port.CLIENT:
-        return f"correct {setup.place(hop.side.advertise)}"
-    settings = differences.places(setup, (hop.side.advertise, "initial-cluster"))
+        return by_hand(f"correct {setup.place(hop.side.advertise)}")
+    correct = f"correct {differences.places(setup, (hop.side.advertise, 'initial-cluster'))}"
     if hop.evidence.never_served:
-        return ". ".join((f"correct {settings}", *identity_rules.advise_after_correction(hop.evidence)))
-    return f"correct {settings}, and the member list with etcdctl's `member update`"
+        return steps(correct, identity_rules.advise_after_correction(hop.evidence))
+    return by_hand(f"{correct}, and the member list with etcdctl's `member update`")
 
 
-def _listener_fault(hop: Hop) -> ConnectionCause | None:
+def _listener_fault(hop: Hop) -> Finding | None:
     """Blame the listen URLs if etcd has opened its ports, but does not listen at this URL."""
     target = hop.target
     setup = target.setup
@@ -183,14 +188,16 @@ def _listener_fault(hop: Hop) -> ConnectionCause | None:
     place = setup.place(hop.side.listen)
     if listen_urls:
         problem = f"{hop.url_origin}, but does not listen there, although {place} says so now"
-        fix = "check that setting"
+        fix = f"check {place}"
     else:
         actual = join_words(setup.urls(hop.side.listen))
         problem = f"{hop.url_origin}, but listens only on {actual}"
-        fix = f"correct {place}" if hop.side is Port.PEER else f"correct {place}, or the advertised URL"
-    return replace(
-        hop.cause(target.node, hop.side.listen, problem, fix), needs_restart=True, fix_if_managed=DEPLOY
-    )
+        fix = (
+            f"correct {place}"
+            if hop.side is Port.PEER
+            else f"correct {place}, or {setup.place(hop.side.advertise)}"
+        )
+    return hop.cause(target, hop.side.listen, problem, edit(target, fix), Trait.NEEDS_RESTART)
 
 
 def _listen_url_fits(listening: Url, hop: Hop) -> bool:
@@ -200,17 +207,15 @@ def _listen_url_fits(listening: Url, hop: Hop) -> bool:
     return same_place and (listening.scheme, listening.port) == (hop.url.scheme, hop.url.port)
 
 
-def _route_fault(hop: Hop) -> ConnectionCause | None:
+def _route_fault(hop: Hop) -> Finding | None:
     route = hop.attempt.route
     if route is None or route.exists:
         return None
     problem = f"{hop.source.node} has no route to {route.address}, the address of {hop.target.node}"
-    return hop.cause(
-        hop.source.node, "routes", problem, f'see "ip route get {route.address}" there, and add one'
-    )
+    return hop.cause(hop.source, "routes", problem, f'see "ip route get {route.address}" there, and add one')
 
 
-def _answer_fault(hop: Hop) -> ConnectionCause | None:
+def _answer_fault(hop: Hop) -> Finding | None:
     """Explain a connection that reaches etcd, and gets no answer."""
     if hop.attempt.outcome in (Reach.REJECTED, Reach.CLOSED) and hop.url.has_tls:
         return tls_rules.rejection(hop.evidence, hop.attempt)
@@ -227,12 +232,15 @@ def _answer_fault(hop: Hop) -> ConnectionCause | None:
             f"{hop.url} of {target} takes connections from {hop.source.node}, but no answer arrives there, "
             "although etcd answers on its own host"
         )
-        return hop.cause(target, "mtu", problem, "compare the MTU of the hosts and of the way between them")
+        return hop.cause(
+            hop.target, "mtu", problem, "compare the MTU of the hosts and of the way between them"
+        )
     if not hop.target.observed.health.serves_reads:
         return None  # etcd serves no client before it is ready
     problem = f"{hop.url_origin} and listens there, but does not answer, although it serves at another URL"
-    cause = hop.cause(target, "no answer", problem, f"see `logs --node {target}`. If it stays so")
-    return replace(cause, blocks_clients=True, needs_restart=True)  # a restart completes that sentence
+    return hop.cause(
+        hop.target, "no answer", problem, see("logs", node=target), Trait.BLOCKS_CLIENTS | Trait.NEEDS_RESTART
+    )
 
 
 def is_blocked(hop: Hop) -> bool:
@@ -244,7 +252,7 @@ def is_blocked(hop: Hop) -> bool:
     return hop.attempt.is_blocked and hop.listener is not None
 
 
-def proxy_fault(hop: Hop) -> ConnectionCause | None:
+def proxy_fault(hop: Hop) -> Finding | None:
     """Blame a proxy if our direct connection works, but the members still have no link."""
     source = hop.source
     variable = proxy_variable(source.host.proxies, hop.url)
@@ -253,15 +261,17 @@ def proxy_fault(hop: Hop) -> ConnectionCause | None:
     place = source.host.proxy_file or "its environment, or systemd's"
     problem = (
         f"{source.node} sends its connections to peers to the proxy {source.host.proxies[variable]}, which was not "
-        f"tried: {variable} is set in {place}. Without the proxy they work"
+        f"tried: {variable} is set in {place}"
     )
     fix = f"remove {variable}, or add the members' addresses to NO_PROXY"
-    cause = hop.cause(source.node, variable, problem.replace("`", "'"), fix)
+    cause = hop.cause(source, variable, problem.replace("`", "'"), fix, Trait.NEEDS_RESTART)
     has_failed = any("proxyconnect" in complaint.text for complaint in source.complaints)
-    return replace(cause, basis=Basis.SEEN if has_failed else Basis.INFERRED, needs_restart=True)
+    return replace(
+        cause, basis=Basis.SEEN if has_failed else Basis.INFERRED, details=("Without the proxy they work",)
+    )
 
 
-def file_limit_fault(member: MemberFacts) -> ConnectionCause | None:
+def file_limit_fault(member: MemberFacts) -> Finding | None:
     """Blame the limit on open files, if clients have used up their share of it, or etcd has used up all of it."""
     host = member.host
     if not (host.file_limit and member.runs):
@@ -281,15 +291,13 @@ def file_limit_fault(member: MemberFacts) -> ConnectionCause | None:
     )
     top_holders = join_words(f"{address} holds {count}" for address, count in holders.most_common(2))
     problem = f"{member.node} takes no more connections: {source} leaves room for {max(room, 0)} of clients"
-    return ConnectionCause(
-        member.node,
-        "LimitNOFILE",
-        Coded("connection-limit", f"{problem}, and {top_holders}" if top_holders else problem),
-        "restart an application that leaks connections. If they are all needed, raise LimitNOFILE",
-        Basis.CERTAIN,
-        fix_if_managed="restart an application that leaks connections, or raise `service.LimitNOFILE` and run `deploy`",
-        needs_restart=True,
-        side=Port.CLIENT,
-        victims=frozenset({member.node}),
-        blocks_clients=True,
+    if_ours = by_hand("raise `service.LimitNOFILE`").also(run("deploy"))
+    raising = when("if they are all needed", edit(member, "raise LimitNOFILE", if_ours))
+    fix = steps("restart an application that leaks connections", raising)
+    finding = Finding(
+        "connection-limit",
+        f"{problem}, and {top_holders}" if top_holders else problem,
+        fix,
+        basis=Basis.CERTAIN,
     )
+    return at(member, "LimitNOFILE", finding, Trait.CLIENT_PORT | Trait.BLOCKS_CLIENTS | Trait.NEEDS_RESTART)

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from urllib.parse import urlsplit
 
 from ...desired.inventory.model import NodeSpec
 from ...desired.inventory.model import url as spelled_url
+from ...desired.layout import Layout
 from ...pki.authority import Credential
 from ...remote.host import Host
 from ...remote.runners import OUR_UNIT, Runner
 from ...values import untrusted
+from ...values.finding import Trait
 from ..host.owners_files import ROOT, Reader
 from ..state import HostState
 from .sockets import as_address
@@ -93,6 +95,10 @@ class Port(StrEnum):
     def advertise(self) -> str:
         return "initial-advertise-peer-urls" if self is Port.PEER else "advertise-client-urls"
 
+    @property
+    def trait(self) -> Trait:
+        return Trait.PEER_PORT if self is Port.PEER else Trait.CLIENT_PORT
+
     def flag(self, name: str) -> str:
         """Return this port's variant of a TLS flag, such as `peer-cert-file` for `cert-file`."""
         return f"peer-{name}" if self is Port.PEER else name
@@ -124,6 +130,10 @@ class MemberSetup:
     """The values by etcd's flag names. Paths are as the host sees them."""
     place: Callable[[str], str] = field(compare=False, repr=False)
     """Says where the operator finds a flag, such as `ETCD_NAME in /etc/default/etcd`."""
+    files_of: Callable[[str], Sequence[str]] = field(
+        default=lambda flag: (Layout.UNIT,), compare=False, repr=False
+    )
+    """Names the files in which a flag may be set."""
     addresses: frozenset[str] = frozenset()
     """The names and addresses that the inventory has for its host, and those that the host is known to have."""
     runner: Runner = OUR_UNIT  # what starts and stops it

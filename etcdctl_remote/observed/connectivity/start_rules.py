@@ -1,25 +1,29 @@
 """Rules about a member that does not start. Pure.
 
-etcd logs what it rejects. So, unless a cause is seen directly, the settings that its last error mentions are blamed.
+etcd logs what it rejects. So, unless a cause is seen directly, the settings that its last error names are blamed.
+A value proves nothing: an error about memory or sockets quotes the data directory or an address too.
 """
 
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 
 from ...desired.etcd import settings
 from ...remote.runners import Stoppable
-from ...values.codes import Coded
-from ..basis import Basis
+from ...values.basis import Basis
+from ...values.finding import Finding, Trait
+from ...values.fix import Fix, by_hand
+from ..diagnosis.limits import reached_limit
 from ..diagnosis.log_patterns import Topic
-from ..diagnosis.start_obstacles import NEEDS
 from . import differences
-from .cause import DATA_DIR, DEPLOY, ConnectionCause
+from .cause import DATA_DIR, at, edit
 from .evidence import ConnectionEvidence, MemberFacts
 from .identity_rules import STATE_FLAG, former_founders
 from .setup import MemberSetup, Port
 from .sockets import as_address
 
+_LISTEN_FLAGS = (Port.PEER.listen, Port.CLIENT.listen, "listen-metrics-urls")
 _PARAPHRASES = {
     STATE_FLAG: "cannot fetch cluster info",
     "initial-cluster": "member count is unequal|validating peerURLs",
@@ -28,69 +32,51 @@ _PARAPHRASES = {
     "cipher-suites": "cipher suite",
 }
 """What etcd logs about a setting without naming it or its value."""
-_LIMITS = {
-    "LimitNOFILE": "too many open files|file descriptor limit",
-    "MemoryMax": "OOM|oom-kill|status=9/KILL|out of memory",
-    "TasksMax": "new OS thread|pthread_create|Resource temporarily unavailable",
-}
-"""What is logged when a limit of the unit is reached."""
 
 
-def start_cause(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
+def start_cause(evidence: ConnectionEvidence, member: MemberFacts) -> Finding | None:
     """Explain why a member exits, or no longer uses its data."""
     if cause := _moved_data(evidence, member) or former_founders(evidence, member):
         return cause
     if not member.fails_to_start:
         return None
-    seen_directly = _low_limit(member) or _taken_port(member) or _not_among_founders(member)
+    seen_directly = (
+        _low_limit(member) or _taken_port(member) or _absent_address(member) or _not_among_founders(member)
+    )
     return seen_directly or _unloaded_edit(member) or _rejected_setting(evidence, member)
 
 
-def _cause(member: MemberFacts, topic: str, problem: str, fix: str) -> ConnectionCause:
-    symptom = Coded("unhealthy", f"{member.node} does not start: {problem}")
-    victims = frozenset({member.node})
-    return ConnectionCause(
-        member.node,
-        topic,
-        symptom,
-        fix,
-        Basis.SEEN,
-        fix_if_managed=DEPLOY,
-        needs_restart=True,
-        victims=victims,
-    )
+def _cause(member: MemberFacts, topic: str, problem: str, fix: Fix | str) -> Finding:
+    finding = Finding("unhealthy", f"{member.node} does not start: {problem}", edit(member, fix))
+    return at(member, topic, finding, Trait.PEER_PORT | Trait.NEEDS_RESTART)
 
 
-def _moved_data(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
+def _moved_data(evidence: ConnectionEvidence, member: MemberFacts) -> Finding | None:
     setup = member.setup
     # Old data elsewhere is a fault only if the member now has no data, or the cluster's revision has fallen.
     if not member.host.former_dir_has_log or (member.has_data and not evidence.revision_fell):
         return None
     place = setup.place("data-dir")
     problem = f"{member.node} has its data in {setup.former_data_dir}, but {place} leads to {setup.flags['data-dir']}"
-    fix = f"delete nothing, and set {place} to {setup.former_data_dir} again"
+    fix = by_hand(f"delete nothing, and set {place} to {setup.former_data_dir} again")
     if member.runs:
-        stop = setup.runner.advise_stop(member.node) if isinstance(setup.runner, Stoppable) else "stop etcd"
-        fix = f"{stop}, {fix}"
-    victims = frozenset({member.node})
-    return ConnectionCause(
-        member.node,
-        DATA_DIR,
-        Coded("wrong-data", problem),
-        fix,
-        Basis.CERTAIN,
-        needs_restart=True,
-        victims=victims,
-    )
+        stop = (
+            setup.runner.advise_stop(member.node)
+            if isinstance(setup.runner, Stoppable)
+            else by_hand("stop etcd")
+        )
+        fix = stop.then(fix)
+    finding = Finding("wrong-data", problem, fix, basis=Basis.CERTAIN)
+    return at(member, DATA_DIR, finding, Trait.PEER_PORT | Trait.NEEDS_RESTART)
 
 
-def _unloaded_edit(member: MemberFacts) -> ConnectionCause | None:
+def _unloaded_edit(member: MemberFacts) -> Finding | None:
     """Blame an edited unit that systemd has not loaded: etcd's last error is then about the old settings."""
     runner = member.setup.runner
     if not runner.reloads:  # systemd has loaded the unit's present files
         return None
     problem = f'etcd logs "{_last_error(member)}", but systemd has not loaded the edited {runner.service}'
-    return _cause(member, "edited", problem, "check that edit")
+    return _cause(member, "edited", problem, f"check the edit of {runner.service}")
 
 
 def _last_error(member: MemberFacts) -> str:
@@ -98,33 +84,49 @@ def _last_error(member: MemberFacts) -> str:
     return " ".join(failure.lines) if failure else ""
 
 
-def _low_limit(member: MemberFacts) -> ConnectionCause | None:
+def _low_limit(member: MemberFacts) -> Finding | None:
     logged = " ".join((_last_error(member), *(complaint.text for complaint in member.complaints)))
-    for name, limit in member.host.limits.items():
-        need = NEEDS[name]
-        if limit.size < need.usual or re.search(_LIMITS[name], logged):
-            problem = f"{limit.file} sets {limit.setting}, and etcd needs more {need.resource}"
-            return _cause(member, name, problem, f"raise or remove {name} there")
+    limit = reached_limit(member.observed, member.host.limits, logged)
+    return limit and _cause(member, limit.topic, limit.problem, limit.fix)
+
+
+def _absent_address(member: MemberFacts) -> Finding | None:
+    """Blame the URLs to listen on that have a name, or an address which the host lacks."""
+    setup = member.setup
+    if setup.has_own_network or not re.search(
+        "cannot assign requested address|expected IP", _last_error(member)
+    ):
+        return None
+    for flag in _LISTEN_FLAGS:
+        for url in setup.urls(flag):
+            if not (url.is_local or as_address(url.host) in member.host.addresses):
+                problem = f"{setup.place(flag)} has {url.host}, which is no address of its host"
+                return _cause(member, flag, problem, f"correct {setup.place(flag)}")
     return None
 
 
-def _taken_port(member: MemberFacts) -> ConnectionCause | None:
+def _taken_port(member: MemberFacts) -> Finding | None:
     setup = member.setup
     if setup.has_own_network:  # a container's ports are not the host's
         return None
     others = [listener for listener in member.host.listeners or () if not listener.is_etcd]
-    for flag in (Port.PEER.listen, Port.CLIENT.listen, "listen-metrics-urls"):
+    for flag in _LISTEN_FLAGS:
         for url in setup.urls(flag):
             for listener in others:
                 wanted_address = listener.address if url.is_everywhere else as_address(url.host)
                 if listener.takes(wanted_address, url.port):
                     process = f"the process {listener.process}" if listener.process else "another process"
                     problem = f"{process} listens on port {url.port} already"
-                    return _cause(member, flag, problem, f"stop that process, or correct {setup.place(flag)}")
+                    return _cause(
+                        member,
+                        flag,
+                        problem,
+                        f"stop the process on port {url.port}, or correct {setup.place(flag)}",
+                    )
     return None
 
 
-def _not_among_founders(member: MemberFacts) -> ConnectionCause | None:
+def _not_among_founders(member: MemberFacts) -> Finding | None:
     """Blame an `initial-cluster` that lacks the member's name with its peer URLs. etcd reads it only without data."""
     setup = member.setup
     founders = setup.initial_cluster
@@ -145,7 +147,7 @@ def _not_among_founders(member: MemberFacts) -> ConnectionCause | None:
     return _cause(member, " ".join(suspects), problem, f"correct {' or '.join(map(setup.place, suspects))}")
 
 
-def _rejected_setting(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
+def _rejected_setting(evidence: ConnectionEvidence, member: MemberFacts) -> Finding | None:
     others = [other.setup for other in evidence.others(member)]
     odd = differences.odd_flags(member.setup, others)  # set otherwise than on all other members
     named = mentioned_flags(member.setup, _last_error(member))
@@ -159,20 +161,13 @@ def _rejected_setting(evidence: ConnectionEvidence, member: MemberFacts) -> Conn
         return None
     values = differences.describe(member.setup, others, suspects)
     fix = f"correct {' or '.join(map(member.setup.place, suspects))}"
-    if failure.kind is not Topic.SETTINGS:
-        fix = f"mend what the log names, or {fix}"
     means = failure.means if failure.kind in (Topic.SETTINGS, Topic.SETUP) else "its error concerns a setting"
-    problem = f"{means}{failure.quotation}. {values}"
-    return _cause(member, " ".join(suspects), problem, fix)
+    return replace(_cause(member, " ".join(suspects), means, fix), details=(values,), log=failure.lines)
 
 
 def mentioned_flags(setup: MemberSetup, text: str) -> list[str]:
-    """Find the flags that a message mentions: by their name, their variable, their value, or a paraphrase."""
-    by_name = [flag for flag in settings.flags() if re.search(_spellings(flag, setup), text)]
-    by_value = [
-        flag for flag, value in setup.flags.items() if any(_has_word(text, part) for part in _parts(value))
-    ]
-    return by_name or by_value
+    """Find the flags that a message mentions: by their name, their variable, or a paraphrase."""
+    return [flag for flag in settings.flags() if re.search(_spellings(flag, setup), text)]
 
 
 def _spellings(flag: str, setup: MemberSetup) -> str:
@@ -184,18 +179,7 @@ def _spellings(flag: str, setup: MemberSetup) -> str:
     return f"{pattern}|{_PARAPHRASES[flag]}" if flag in _PARAPHRASES and flag in setup.flags else pattern
 
 
-def _parts(value: str) -> list[str]:
-    """List how a message may spell a value: as a path, as a host with its port, or in quotes."""
-    if places := re.findall(r"https?://(?:[^/,@]*@)?([^/,]+:[0-9]+)", value):
-        return places
-    return [value] if "/" in value else [f'"{value}"']
-
-
-def _has_word(text: str, word: str) -> bool:
-    return re.search(rf"(?<![\w.-]){re.escape(word)}(?![\w-])", text) is not None
-
-
-def stalled_cause(evidence: ConnectionEvidence, member: MemberFacts) -> ConnectionCause | None:
+def stalled_cause(evidence: ConnectionEvidence, member: MemberFacts) -> Finding | None:
     """Explain a member that runs and connects, but logs errors about one of its settings."""
     if not member.runs or member.observed.health.ok:
         return None
@@ -204,10 +188,9 @@ def stalled_cause(evidence: ConnectionEvidence, member: MemberFacts) -> Connecti
         if flags := [flag for flag in paraphrased if flag in member.setup.flags]:
             others = [other.setup for other in evidence.others(member)]
             values = differences.describe(member.setup, others, flags)
-            symptom = Coded("unhealthy", f"{member.node} does not serve: etcd logs {complaint}, and {values}")
-            fix = f"correct {differences.places(member.setup, flags)}"
-            victims = frozenset({member.node})
-            return ConnectionCause(
-                member.node, flags[0], symptom, fix, Basis.SEEN, needs_restart=True, victims=victims
+            problem = f"{member.node} does not serve: etcd logs {complaint}, and {values}"
+            finding = Finding(
+                "unhealthy", problem, by_hand(f"correct {differences.places(member.setup, flags)}")
             )
+            return at(member, flags[0], finding, Trait.PEER_PORT | Trait.NEEDS_RESTART)
     return None

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...values.codes import Coded
-from ..basis import Basis
-from .cause import DEPLOY, ConnectionCause
+from ...values.basis import Basis
+from ...values.finding import Finding, Trait
+from .cause import at, edit
 from .evidence import MemberFacts
 from .setup import MemberSetup, Port
 
@@ -34,7 +34,7 @@ def peer_client_flag(setup: MemberSetup) -> str:
     return "peer-client-cert-file" if "peer-client-cert-file" in setup.flags else "peer-cert-file"
 
 
-def unloadable_files(member: MemberFacts) -> Iterator[ConnectionCause]:
+def unloadable_files(member: MemberFacts) -> Iterator[Finding]:
     """Find the files that etcd cannot load. Even a running etcd reads certificate and key at each handshake."""
     setup = member.setup
     for side in _tls_ports(setup):
@@ -58,35 +58,35 @@ def _file_fault(member: MemberFacts, flag: str) -> tuple[str, str] | None:
     if state is None:
         return None
     if state.access == "missing":
-        return "does not exist", "put that file back, or correct the setting"
+        return "does not exist", f"put {path} back, or correct {setup.place(flag)}"
     if state.access == "denied":
-        return "cannot be read by etcd's user", "give that user access to the file and to its folders"
+        return "cannot be read by etcd's user", f"give that user access to {path} and to its folders"
     if member.observed.health.ok and member.has_started_with((path, setup.flags.get(certificate_flag, ""))):
         return None  # etcd works with this file, whatever we make of it
     if not certificate_flag:  # the file is a certificate or a CA, not a key
-        return None if path in member.bundles else ("holds no valid certificate", "put the right file back")
+        return (
+            None
+            if path in member.bundles
+            else ("holds no valid certificate", f"put the right file back at {path}")
+        )
     if flag in member.key_fits and member.key_fits[flag] is None:
-        return "holds no key that etcd can use without a password", "put the right file back"
+        return "holds no key that etcd can use without a password", f"put the right file back at {path}"
     if member.key_fits.get(flag) is False:
         return (
             f"is not the key of {setup.file(certificate_flag)}",
-            "put back a certificate and a key that belong together",
+            f"make {setup.flags[certificate_flag]} and {path} a pair again",
         )
     return None
 
 
-def _cause(member: MemberFacts, flag: str, problem: str, fix: str, *, restart: bool) -> ConnectionCause:
+def _cause(member: MemberFacts, flag: str, problem: str, fix: str, *, restart: bool) -> Finding:
     side = Port.PEER if flag.startswith("peer-") else Port.CLIENT
-    return ConnectionCause(
-        member.node,
-        member.setup.flags.get(flag, flag),
-        Coded("needs-repair", f"{member.node}: {problem}"),
-        fix,
-        Basis.CERTAIN,
-        fix_if_managed=DEPLOY,
-        needs_restart=restart,
-        side=side if member.runs else Port.PEER,  # a member that is down fails its peers too
-        victims=frozenset({member.node}),
-        blocks_clients=side is Port.CLIENT and not flag.endswith("ca-file"),
-        about_certificates=True,
-    )
+    traits = (
+        Trait.CERTIFICATES | (side if member.runs else Port.PEER).trait
+    )  # one that is down fails its peers too
+    if restart:
+        traits |= Trait.NEEDS_RESTART
+    if side is Port.CLIENT and not flag.endswith("ca-file"):
+        traits |= Trait.BLOCKS_CLIENTS
+    finding = Finding("needs-repair", f"{member.node}: {problem}", edit(member, fix), basis=Basis.CERTAIN)
+    return at(member, member.setup.flags.get(flag, flag), finding, traits)

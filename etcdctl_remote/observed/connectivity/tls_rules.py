@@ -14,13 +14,14 @@ from ...desired.etcd.settings import SKIP_SAN
 from ...pki.inspect import is_ca
 from ...pki.profiles import Usage
 from ...values import untrusted
-from ...values.codes import Coded
+from ...values.basis import Basis
+from ...values.finding import Finding, Trait
+from ...values.fix import Fix, by_hand, run, see, steps
 from ...values.quantities import join_words
-from ..basis import Basis
 from ..certificates.verification import Bundle, anchors, has_namesake, usable_as, usual_bundle, valid_for
 from . import differences
 from .attempt import Reach
-from .cause import DEPLOY, ROTATE, ConnectionCause
+from .cause import at, edit
 from .evidence import Attempt, ConnectionEvidence, MemberFacts
 from .setup import Port, Url
 from .sockets import is_admitted
@@ -50,6 +51,10 @@ class _Check:
         return self.owner.certificates(self.flag)
 
     @property
+    def path(self) -> str:
+        return self.owner.setup.flags[self.flag]
+
+    @property
     def audience(self) -> str:
         return "its peers" if self.side is Port.PEER else "clients"
 
@@ -57,24 +62,15 @@ class _Check:
     def is_proven(self) -> bool:
         return self.side is Port.PEER and self.owner.is_proven_with(self.verifier)
 
-    def cause(self, problem: Coded, fix: str, basis: Basis = Basis.CERTAIN) -> ConnectionCause:
-        symptom = problem.with_text(f"{self.owner.node}: {self.owner.setup.file(self.flag)} {problem}")
-        path = self.owner.setup.flags[self.flag]
-        victims = frozenset({self.owner.node})
-        return ConnectionCause(
-            self.owner.node,
-            path,
-            symptom,
-            fix,
-            basis,
-            fix_if_managed=ROTATE,
-            side=self.side,
-            victims=victims,
-            about_certificates=True,
+    def cause(self, problem: str, fix: Fix | str, code: str = "wrong-certificate") -> Finding:
+        heading = f"{self.owner.node}: {self.owner.setup.file(self.flag)} {problem}"
+        finding = Finding(
+            code, heading, edit(self.owner, fix, if_ours=run("rotate-certs")), basis=Basis.CERTAIN
         )
+        return at(self.owner, self.path, finding, self.side.trait | Trait.CERTIFICATES)
 
 
-def certificate_causes(evidence: ConnectionEvidence) -> Iterator[ConnectionCause]:
+def certificate_causes(evidence: ConnectionEvidence) -> Iterator[Finding]:
     """Verify each certificate as every peer and client that receives it would. Yield the first fault of each check."""
     for member in evidence.members.values():
         yield from _odd_authorities(evidence, member)
@@ -85,7 +81,7 @@ def certificate_causes(evidence: ConnectionEvidence) -> Iterator[ConnectionCause
             yield cause
 
 
-def _first_fault(evidence: ConnectionEvidence, check: _Check) -> ConnectionCause | None:
+def _first_fault(evidence: ConnectionEvidence, check: _Check) -> Finding | None:
     causes = filter(None, (_trust_fault(evidence, check), _date_fault(check), _usage_or_name_fault(check)))
     return min(causes, key=lambda cause: not cause.basis.is_decisive, default=None)  # inferred ones come last
 
@@ -123,7 +119,7 @@ def _has_odd_ca(evidence: ConnectionEvidence, member: MemberFacts, side: Port) -
     return bool(in_use and usual and own) and not any(anchors([ca], own) for ca in usual)
 
 
-def _odd_authorities(evidence: ConnectionEvidence, member: MemberFacts) -> Iterator[ConnectionCause]:
+def _odd_authorities(evidence: ConnectionEvidence, member: MemberFacts) -> Iterator[Finding]:
     """Blame a member that trusts another CA than the others, unless it still accepts their certificates."""
     for side in Port:
         flag = side.flag("trusted-ca-file")
@@ -142,36 +138,34 @@ def _odd_authorities(evidence: ConnectionEvidence, member: MemberFacts) -> Itera
         problem += name_cas(member.trusted(side))
         if has_namesake(usual, member.trusted(side)):
             problem += ", with the same name as theirs but another key"
-        fix = f"copy that file from {min(with_usual_ca, default='another member')}"
+        fix = f"copy {member.setup.flags[flag]} from {min(with_usual_ca, default='another member')}"
         own = member.certificates(side.flag("cert-file"))
         if own and not anchors(own, usual):
             fix += f", and replace {member.node}'s certificates by ones from that CA"
-        cause = _ca_cause(member, side, Coded("wrong-certificate", problem), fix)
+        cause = _ca_cause(member, side, problem, fix)
         # We know the certificates of its peers, but not those of its clients.
         yield cause if side is Port.PEER else replace(cause, basis=Basis.INFERRED)
 
 
-def _without_ca(member: MemberFacts, side: Port) -> ConnectionCause:
+def _without_ca(member: MemberFacts, side: Port) -> Finding:
     """Blame a missing CA setting. That is only inferred, because Go looks for system CAs in more places than we do."""
     place = member.setup.place(side.flag("trusted-ca-file"))
     problem = f"{member.node} trusts only the system's CAs, which have not signed the cluster's certificates"
-    symptom = Coded("wrong-certificate", f"{problem}: {place} is not set")
-    return replace(_ca_cause(member, side, symptom, f"set {place}"), basis=Basis.INFERRED)
+    return replace(
+        _ca_cause(member, side, f"{problem}: {place} is not set", f"set {place}"), basis=Basis.INFERRED
+    )
 
 
-def _ca_cause(member: MemberFacts, side: Port, symptom: Coded, fix: str) -> ConnectionCause:
+def _ca_cause(
+    member: MemberFacts, side: Port, problem: str, fix: Fix | str, code: str = "wrong-certificate"
+) -> Finding:
     flag = side.flag("trusted-ca-file")
-    return ConnectionCause(
-        member.node,
+    finding = Finding(code, problem, edit(member, fix), basis=Basis.CERTAIN)
+    return at(
+        member,
         member.setup.flags.get(flag, flag),
-        symptom,
-        fix,
-        Basis.CERTAIN,
-        fix_if_managed=DEPLOY,
-        needs_restart=True,
-        side=side,
-        victims=frozenset({member.node}),
-        about_certificates=True,
+        finding,
+        side.trait | Trait.CERTIFICATES | Trait.NEEDS_RESTART,
     )
 
 
@@ -183,7 +177,7 @@ def quote_subject(name: str) -> str:
     return f'"{untrusted.quotable(name, 80)}"'
 
 
-def _trust_fault(evidence: ConnectionEvidence, check: _Check) -> ConnectionCause | None:
+def _trust_fault(evidence: ConnectionEvidence, check: _Check) -> Finding | None:
     """Blame a certificate that none of the verifier's CAs has signed. `_odd_authorities` reports a deviating CA."""
     verifier = check.verifier
     side = check.side
@@ -205,7 +199,7 @@ def _trust_fault(evidence: ConnectionEvidence, check: _Check) -> ConnectionCause
         return _without_ca(verifier, side) if needs_ca else None
     if not any(is_ca(ca.certificate) or ca.subject == ca.issuer for ca in trusted):
         problem = f"{verifier.node}: {verifier.setup.file(flag)} holds no CA, only {name_cas(trusted)}"
-        return _ca_cause(verifier, side, Coded("wrong-certificate", problem), "put the cluster's CA there")
+        return _ca_cause(verifier, side, problem, f"put the cluster's CA into {verifier.setup.flags[flag]}")
     problem = f"is signed by {quote_subject(check.chain[-1].issuer)}, "
     if has_namesake(check.chain, trusted):
         problem += f"but the CA of that name in {verifier.setup.file(flag)} has another key"
@@ -213,8 +207,11 @@ def _trust_fault(evidence: ConnectionEvidence, check: _Check) -> ConnectionCause
         problem += f"which is not in {verifier.setup.file(flag)}"
     if side is Port.CLIENT and not check.owner.setup.from_inventory:
         return _other_server_ca(check, problem)
-    fix = "replace the certificate by one from that CA. If the CA's file is the wrong one, correct that and restart etcd"
-    return check.cause(Coded("wrong-certificate", f"{problem}, so {check.audience} reject it"), fix)
+    fix = steps(
+        f"replace {check.path} by a certificate from that CA",
+        f"if {verifier.setup.flags[flag]} is the wrong file, correct that and restart etcd",
+    )
+    return check.cause(f"{problem}, so {check.audience} reject it", fix)
 
 
 def _admits_clients(evidence: ConnectionEvidence, member: MemberFacts) -> bool:
@@ -222,48 +219,58 @@ def _admits_clients(evidence: ConnectionEvidence, member: MemberFacts) -> bool:
     return any((path.target, path.side) == (member.node, Port.CLIENT) for path in paths)
 
 
-def _other_server_ca(check: _Check, problem: str) -> ConnectionCause | None:
+def _other_server_ca(check: _Check, problem: str) -> Finding | None:
     """Warn of a server certificate from another CA than `trusted-ca-file`, which only verifies the clients.
 
     The clients may well trust that other CA, and a new certificate would then lock them out.
     """
     if anchors(check.chain, check.owner.certificates("peer-trusted-ca-file")):
         return None  # one CA for the members, and another for the clients
-    fix = (
-        "change nothing if clients connect: they may trust another CA than the one that signs their own certificates. "
-        "If they reject it, compare their CA with that certificate and with that file"
+    fix = steps(
+        "change nothing if clients connect: they may trust another CA than the one that signs their own certificates",
+        f"if they reject {check.path}, compare their CA with it and with {check.verifier.setup.flags['trusted-ca-file']}",
     )
-    return check.cause(Coded("wrong-certificate", problem), fix, Basis.INFERRED)
+    return replace(check.cause(problem, fix), basis=Basis.INFERRED)
 
 
-def _date_fault(check: _Check) -> ConnectionCause | None:
+def _date_fault(check: _Check) -> Finding | None:
     verifier = check.verifier
     now = datetime.fromtimestamp(verifier.observed.clock, UTC)
     clock = f"the clock of {verifier.node} shows {now:%Y-%m-%d %H:%M} UTC"
-    fix = "renew it. If that time is wrong, set the clock instead"
+    fix = _advise_renewal(check.path)
     leaf = check.chain[0]
     if now < leaf.not_before:
         problem = f"is valid only from {leaf.not_before:%Y-%m-%d %H:%M} UTC, and {clock}"
-        return check.cause(Coded("wrong-certificate", problem), fix)
+        return check.cause(problem, fix)
     if leaf.not_after < now:
         problem = f"expired on {leaf.not_after:%Y-%m-%d %H:%M} UTC, and {clock}"
-        return check.cause(Coded("certificate-expired", problem), fix)
+        return check.cause(problem, fix, code="certificate-expired")
     flag = check.side.flag("trusted-ca-file")
     cas = anchors(check.chain, verifier.certificates(flag))
     if cas and (end := max(ca.not_after for ca in cas)) < now:
         problem = (
             f"{verifier.node}: the CA in {verifier.setup.file(flag)} expired on {end:%Y-%m-%d %H:%M} UTC"
         )
-        return _ca_cause(verifier, check.side, Coded("certificate-expired", f"{problem}, and {clock}"), fix)
+        return _ca_cause(
+            verifier,
+            check.side,
+            f"{problem}, and {clock}",
+            _advise_renewal(verifier.setup.flags[flag]),
+            code="certificate-expired",
+        )
     return None
 
 
-def _usage_or_name_fault(check: _Check) -> ConnectionCause | None:
+def _advise_renewal(path: str) -> Fix:
+    return steps(f"renew {path}", "if that time is wrong, set the clock instead")
+
+
+def _usage_or_name_fault(check: _Check) -> Finding | None:
     leaf = check.chain[0]
     if not usable_as(leaf, check.usage):
         problem = f"may not be used as a {check.usage} certificate, so {check.audience} reject it"
         usages = "serverAuth and clientAuth" if check.side is Port.PEER else "serverAuth"
-        return check.cause(Coded("wrong-certificate", problem), f"issue it again with the usages {usages}")
+        return check.cause(problem, f"issue {check.path} again with the usages {usages}")
     reachable = (url for url in check.urls if _url_leads_to(check.owner, url))
     lacking = [url.host for url in reachable if url.has_tls and not valid_for(leaf, url.host)]
     if not lacking:
@@ -271,10 +278,10 @@ def _usage_or_name_fault(check: _Check) -> ConnectionCause | None:
     has_other_url = any(valid_for(leaf, url.host) or not url.has_tls for url in check.urls)
     names = untrusted.quotable(join_words(sorted(leaf.names)), 300) or "no address or name"
     there = " there" if has_other_url else ""
-    problem = f"lacks {join_words(lacking)}, so {check.audience} reject it{there}. It is valid for {names}"
-    basis = Basis.INFERRED if has_other_url else Basis.CERTAIN
-    return check.cause(
-        Coded("wrong-certificate", problem), "issue it again with its member's own addresses", basis
+    problem = f"lacks {join_words(lacking)}, so {check.audience} reject it{there}"
+    cause = check.cause(problem, f"issue {check.path} again with its member's own addresses")
+    return replace(
+        cause, details=(f"It is valid for {names}",), basis=Basis.INFERRED if has_other_url else Basis.CERTAIN
     )
 
 
@@ -284,13 +291,13 @@ def _url_leads_to(member: MemberFacts, url: Url) -> bool:
     return url.host in own or not (url.is_local or url.is_address)
 
 
-def rejection(evidence: ConnectionEvidence, attempt: Attempt) -> ConnectionCause | None:
+def rejection(evidence: ConnectionEvidence, attempt: Attempt) -> Finding | None:
     """Explain why the target has ended a TLS connection, for reasons that the certificate files do not show."""
     cause = _explain_rejection(evidence, attempt)
     return cause and replace(cause, basis=Basis.SEEN)
 
 
-def _explain_rejection(evidence: ConnectionEvidence, attempt: Attempt) -> ConnectionCause | None:
+def _explain_rejection(evidence: ConnectionEvidence, attempt: Attempt) -> Finding | None:
     path = attempt.path
     source = evidence.members[path.source]
     target = evidence.members[path.target]
@@ -300,34 +307,26 @@ def _explain_rejection(evidence: ConnectionEvidence, attempt: Attempt) -> Connec
     ca_flag = path.side.flag("trusted-ca-file")
     if attempt.outcome is Reach.REJECTED and _changed_since_start(target, ca_flag):
         problem = f"{target.node} has started before {target.setup.file(ca_flag)} changed, and still trusts the old CA"
-        cause = _ca_cause(target, path.side, Coded("wrong-certificate", problem), "check that file")
-        return replace(cause, fix_if_managed="", restart_may_help=True)
+        finding = Finding("wrong-certificate", problem, by_hand(f"check {target.setup.flags[ca_flag]}"))
+        traits = path.side.trait | Trait.CERTIFICATES | Trait.NEEDS_RESTART | Trait.MENDED_BY_RESTART
+        return at(target, target.setup.flags[ca_flag], finding, traits)
     suspects = restrictions or [flag for flag in _PROTOCOL if flag in target.setup.flags]
     if not suspects and path.side is Port.CLIENT:
         return None
     whose = f"{source.node}'s peer certificate" if path.side is Port.PEER else "its own client certificate"
     problem = f"{target.node} rejects a connection with {whose} at {path.url}"
-    fix = f"`logs --node {target.node} --level warn` shows its reason"
+    fix = see("logs", node=target.node, level="warn").which("shows its reason")
+    traits = path.side.trait | Trait.CERTIFICATES
     if suspects:
         others = [other.setup for other in evidence.others(target)]
         problem += f": {differences.describe(target.setup, others, suspects)}"
-        fix = f"correct {differences.places(target.setup, suspects)}, or the certificates"
-    return ConnectionCause(
-        target.node,
-        " ".join(suspects),
-        Coded("wrong-certificate", problem),
-        fix,
-        Basis.SEEN,
-        needs_restart=bool(suspects),
-        side=path.side,
-        victims=frozenset({source.node, target.node} if path.side is Port.PEER else {target.node}),
-        about_certificates=True,
-    )
+        fix = by_hand(f"correct {differences.places(target.setup, suspects)}, or the certificates")
+        traits |= Trait.NEEDS_RESTART
+    cause = at(target, " ".join(suspects), Finding("wrong-certificate", problem, fix), traits)
+    return replace(cause, victims=cause.victims | {source.node}) if path.side is Port.PEER else cause
 
 
-def _source_address_fault(
-    source: MemberFacts, target: MemberFacts, attempt: Attempt
-) -> ConnectionCause | None:
+def _source_address_fault(source: MemberFacts, target: MemberFacts, attempt: Attempt) -> Finding | None:
     """Blame a peer certificate that lacks the connection's source address. etcd closes such a connection."""
     check = _Check(source, peer_client_flag(source.setup), Port.PEER, "client", target)
     address = attempt.route and attempt.route.source
@@ -340,19 +339,16 @@ def _source_address_fault(
         if "peer-crl-file" in target.setup.flags:
             return None  # etcd closes the connection of a revoked certificate in the same way
         problem = (
-            f"names {address}, but {target.node} closes the connection. Behind NAT it sees another address"
+            f"names {address}, but {target.node} closes the connection: behind NAT it sees another address"
         )
-        cause = check.cause(
-            Coded("wrong-certificate", problem), f"add the address in {target.node}'s log to it"
-        )
+        fix = f"add the address in {target.node}'s log to {check.path}"
     else:
         problem = (
             f"lacks {address}, from which {source.node} connects to its peers, so they close the connection"
         )
-        cause = check.cause(Coded("wrong-certificate", problem), "issue it again with that address")
-    return replace(
-        cause, fix_if_managed="add that address to the node's `names` in the inventory, then run `deploy`"
-    )
+        fix = f"issue {check.path} again with that address"
+    if_ours = by_hand("add that address to the node's `names` in the inventory").then(run("deploy"))
+    return replace(check.cause(problem, fix), fix=edit(source, fix, if_ours))
 
 
 def _changed_since_start(member: MemberFacts, flag: str) -> bool:

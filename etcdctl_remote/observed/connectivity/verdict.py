@@ -13,9 +13,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
-from ..basis import Basis
+from ...values.basis import Basis
+from ...values.finding import Finding, Trait
 from . import identity_rules, path_rules, start_rules, tls_files, tls_rules
-from .cause import ConnectionCause
 from .evidence import ConnectionEvidence, MemberFacts
 from .firewall_rules import firewall_causes
 from .member_list_rules import absent_voters_cause, former_url_causes
@@ -23,7 +23,7 @@ from .path_rules import Hop
 from .setup import Port
 
 
-def find_causes(evidence: ConnectionEvidence, explained: Collection[str] = ()) -> list[ConnectionCause]:
+def find_causes(evidence: ConnectionEvidence, explained: Collection[str] = ()) -> list[Finding]:
     """List the causes, those between the members first. The `explained` nodes have a known cause, and are left out."""
     members = [member for member in evidence.members.values() if member.node not in explained]
     own = [cause for member in members for cause in _own_causes(evidence, member)]
@@ -39,37 +39,37 @@ def find_causes(evidence: ConnectionEvidence, explained: Collection[str] = ()) -
     unexplained = [member for member in members if member.node not in victims]
     causes += filter(None, (absent_voters_cause(evidence, member) for member in unexplained))
     causes += filter(None, (start_rules.stalled_cause(evidence, member) for member in unexplained))
-    return sorted(_distinct(causes), key=lambda cause: cause.side is Port.CLIENT)
+    return sorted(_distinct(causes), key=lambda cause: cause.has(Trait.CLIENT_PORT))
 
 
-def _own_causes(evidence: ConnectionEvidence, member: MemberFacts) -> list[ConnectionCause]:
+def _own_causes(evidence: ConnectionEvidence, member: MemberFacts) -> list[Finding]:
     """Find what is wrong on a member's own host. A file that cannot be loaded explains its exit."""
     files = list(tls_files.unloadable_files(member))
     start = None if _nodes(files, Port.PEER) else start_rules.start_cause(evidence, member)
     return [*files, *filter(None, (path_rules.file_limit_fault(member), start))]
 
 
-def _nodes(causes: Iterable[ConnectionCause], side: Port) -> set[str]:
-    return {cause.node for cause in causes if cause.side is side}
+def _nodes(causes: Iterable[Finding], side: Port) -> set[str]:
+    return {cause.node for cause in causes if cause.has(side.trait)}
 
 
 def _port_causes(
-    evidence: ConnectionEvidence, side: Port, settled: Collection[str], certificates: list[ConnectionCause]
-) -> list[ConnectionCause]:
+    evidence: ConnectionEvidence, side: Port, settled: Collection[str], certificates: list[Finding]
+) -> list[Finding]:
     """Judge the connections to one port. The `settled` nodes have a known cause already, and are left out.
 
     A wrong certificate is reported instead of the handshakes that it makes fail, unless the node's URL is wrong.
     """
     causes = []
     blocked = []
-    certificates = [cause for cause in certificates if cause.side is side]
+    certificates = [cause for cause in certificates if cause.has(side.trait)]
     with_wrong_certificate = _nodes(certificates, side)
     confirmed: set[str] = set()  # the nodes at which a failed handshake confirms a wrong certificate
     for hop in _hops(evidence, side, settled):
         ends = {hop.source.node, hop.target.node} if side is Port.PEER else {hop.target.node}
         cause = path_rules.proxy_fault(hop) if hop.attempt.works else path_rules.first_fault(hop)
         is_consequence = (
-            cause is not None and cause.about_certificates and bool(ends & with_wrong_certificate)
+            cause is not None and cause.has(Trait.CERTIFICATES) and bool(ends & with_wrong_certificate)
         )
         if is_consequence:
             confirmed |= ends
@@ -87,10 +87,10 @@ def _port_causes(
     return [*causes, *firewall_causes(blocked, side), *remaining]
 
 
-def _with_peers(evidence: ConnectionEvidence, cause: ConnectionCause) -> ConnectionCause:
+def _with_peers(evidence: ConnectionEvidence, cause: Finding) -> Finding:
     """Without a quorum, count all running members as victims of a wrong peer certificate or CA."""
     has_quorum = any(member.observed.health.serves_reads for member in evidence.members.values())
-    if cause.side is Port.CLIENT or has_quorum:
+    if cause.has(Trait.CLIENT_PORT) or has_quorum:
         return cause
     return replace(cause, victims=frozenset(name for name, member in evidence.members.items() if member.runs))
 
@@ -114,9 +114,9 @@ def _hops(evidence: ConnectionEvidence, side: Port, settled: Collection[str]) ->
         yield Hop(evidence, attempt)
 
 
-def _distinct(causes: Iterable[ConnectionCause]) -> list[ConnectionCause]:
+def _distinct(causes: Iterable[Finding]) -> list[Finding]:
     """Keep one cause for each node and topic, with the victims of all: the first proven one, or else the first."""
-    first: dict[tuple[str, str], ConnectionCause] = {}
+    first: dict[tuple[str, str], Finding] = {}
     for cause in causes:
         earlier = first.setdefault((cause.node, cause.topic), cause)
         better = cause if cause.basis.is_decisive and not earlier.basis.is_decisive else earlier

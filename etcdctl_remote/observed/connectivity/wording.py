@@ -1,81 +1,77 @@
-"""Put the result of a test of the connections into sentences. Pure."""
+"""Merge the causes that a test of the connections has found, and say what it has tested. Pure."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
 
-from ...values.codes import Coded
+from ...values.basis import UNCONFIRMED, Basis
+from ...values.finding import Finding, Layer, Trait
+from ...values.fix import Fix, by_hand
 from ...values.quantities import join_words, pluralize
-from ..basis import UNCONFIRMED, Basis
-from ..diagnosis.finding import Layer, StatusFinding
-from ..diagnosis.remedies import Remedy, Wording
+from ..diagnosis.remedies import Wording
 from .attempt import Reach
-from .cause import DATA_DIR, ConnectionCause
+from .cause import DATA_DIR
 from .evidence import ConnectionEvidence
 from .setup import Port
 
 
-def findings(
-    evidence: ConnectionEvidence, causes: Iterable[ConnectionCause], wording: Wording, layer: Layer
-) -> Iterator[StatusFinding]:
+def findings(evidence: ConnectionEvidence, causes: Iterable[Finding], wording: Wording) -> Iterator[Finding]:
     """Yield one finding for each cause, which names all nodes that have it."""
-    groups: dict[tuple[str, str, str], list[ConnectionCause]] = {}
+    groups: dict[tuple[str, str, Fix], list[Finding]] = {}
     for cause in causes:
-        groups.setdefault((cause.symptom.code, cause.topic, cause.fix), []).append(cause)
-    about_closed_ports = (group for group in groups.values() if group[0].symptom.code == "client-port-closed")
-    first_closed = next(about_closed_ports, None)
+        groups.setdefault((cause.code, cause.topic, cause.fix), []).append(cause)
+    first_closed = next((group for group in groups.values() if group[0].code == "client-port-closed"), None)
     for group in groups.values():
         if group is first_closed:  # one summary comes before the findings about closed client ports
-            yield StatusFinding(_closed_ports(evidence), layer, Basis.SEEN)
-        basis = next((cause.basis for cause in group if cause.basis.is_decisive), Basis.INFERRED)
-        nodes = tuple(dict.fromkeys(cause.node for cause in group))
-        yield StatusFinding(sentence(evidence, group, wording), layer, basis, nodes)
+            yield replace(_closed_ports(evidence), layer=group[0].layer)
+        yield merged(evidence, group, wording)
 
 
-def sentence(evidence: ConnectionEvidence, group: Sequence[ConnectionCause], wording: Wording) -> Coded:
-    """Describe a cause that several nodes may share, in the words for the first node, and add its fix."""
+def merged(evidence: ConnectionEvidence, group: Sequence[Finding], wording: Wording) -> Finding:
+    """Describe a cause that several nodes may share, in the words for the first node."""
     first, *rest = group
-    also = f" It is the same on {join_words(cause.node for cause in rest)}." if rest else ""
-    fix = _describe_fix(evidence, group, wording)
-    doubt = "" if any(cause.basis.is_decisive for cause in group) else f" {UNCONFIRMED}."
-    symptom = first.symptom.with_text(f"{first.symptom}.{also}{doubt}")
-    return symptom.with_fix(f"{fix[0].upper()}{fix[1:]}", joint=" ")
+    basis = next((cause.basis for cause in group if cause.basis.is_decisive), Basis.INFERRED)
+    same = f"It is the same on {join_words(cause.node for cause in rest)}" if rest else ""
+    return replace(
+        first,
+        fix=_with_restart(evidence, group, wording),
+        details=tuple(filter(None, (*first.details, same, "" if basis.is_decisive else UNCONFIRMED))),
+        nodes=tuple(dict.fromkeys(cause.node for cause in group)),
+        basis=basis,
+        explains=frozenset().union(*(cause.explains for cause in group)),
+    )
 
 
-def _closed_ports(evidence: ConnectionEvidence) -> Coded:
+def _with_restart(evidence: ConnectionEvidence, group: Sequence[Finding], wording: Wording) -> Fix:
+    first, *rest = group
+    if not first.has(Trait.NEEDS_RESTART) or first.fix.has_task("deploy"):
+        return first.fix
+    members = [evidence.members[cause.node] for cause in group if cause.node in evidence.members]
+    can_restart = all(member.runs and first.topic != DATA_DIR for member in members)
+    node = "" if rest else first.node
+    return first.fix.then(wording.restart(node) if can_restart else wording.start(node))
+
+
+def _closed_ports(evidence: ConnectionEvidence) -> Finding:
     failed = [each.path for each in evidence.attempts if each.path.side is Port.CLIENT and each.is_blocked]
     reached = {each.path.target for each in evidence.attempts if each.works and each.is_from_client_elsewhere}
     closed = [path for path in failed if path.target not in reached] or failed
     targets = ", ".join(dict.fromkeys(path.target for path in closed))
-    return Coded(
-        "client-port-closed",
-        f"no other host of the cluster reaches port {closed[0].url.port} of {targets}, so clients may not reach it "
-        "either. Open it for their addresses too",
+    port = closed[0].url.port
+    problem = (
+        f"no other host of the cluster reaches port {port} of {targets}, so clients may not reach it either"
     )
+    return Finding("client-port-closed", problem, by_hand(f"open port {port} for their addresses too"))
 
 
-def _describe_fix(evidence: ConnectionEvidence, group: Sequence[ConnectionCause], wording: Wording) -> str:
-    first = group[0]
-    members = [evidence.members[cause.node] for cause in group if cause.node in evidence.members]
-    is_managed = any(member.setup.from_inventory for member in members)
-    if first.fix_if_managed and is_managed:
-        return first.fix_if_managed
-    if not first.needs_restart:
-        return first.fix
-    can_restart = all(member.runs and first.topic != DATA_DIR for member in members)
-    if len(group) == 1:
-        then = wording.say(Remedy.RESTART if can_restart else Remedy.START, first.node)
-    else:
-        then = wording.say(Remedy.RESTART_ALL if can_restart else Remedy.START)
-    return f"{first.fix}, then {then}"
-
-
-def without_cause(evidence: ConnectionEvidence, nodes: Collection[str], verb: str = "found") -> Coded:
+def without_cause(evidence: ConnectionEvidence, nodes: Collection[str], verb: str = "found") -> Finding:
     """Say that no cause was found, what was tested, and what was not. `verb` completes "no cause was …"."""
-    lines = [f"no cause was {verb} for {join_words(nodes)}. Tested: {_describe_tested(evidence)}"]
+    details = [f"Tested: {_describe_tested(evidence)}"]
     if gaps := list(_describe_untested(evidence)):
-        lines.append(f"Not tested: {'; '.join(gaps)}")
-    return Coded("no-cause-found", ". ".join(lines))
+        details.append(f"Not tested: {'; '.join(gaps)}")
+    problem = f"no cause was {verb} for {join_words(nodes)}"
+    return Finding("no-cause-found", problem, details=tuple(details), nodes=tuple(nodes), layer=Layer.WARNING)
 
 
 def summary(evidence: ConnectionEvidence) -> str:

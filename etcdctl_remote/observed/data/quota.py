@@ -7,7 +7,8 @@ from dataclasses import replace
 
 from ...desired.inventory.model import NodeSpec
 from ...values import untrusted
-from ..diagnosis.remedies import Remedy, wording_on
+from ...values.fix import Fix, by_hand, run
+from ..diagnosis.remedies import OURS, wording_on
 from ..member import metrics
 from ..state import HostState
 
@@ -46,9 +47,11 @@ def with_reported_quota(host: HostState, page: str) -> HostState:
     return replace(host, unit=replace(host.unit, flags=(*other_flags, f"--{FLAG}={in_force}")))
 
 
-def advise_raising(host: HostState) -> str:
-    file = host.installed.quota_source if host.installed else ""
-    return wording_on(host).say(Remedy.RAISE_QUOTA, flag=FLAG, file=file)
+def advise_raising(host: HostState) -> Fix:
+    wording = wording_on(host)
+    if wording is OURS or host.installed is None:
+        return by_hand(f"raise `settings.{FLAG}`").also(run("deploy"))
+    return by_hand(f"raise `{FLAG}` in {host.installed.quota_source}").also(wording.restart())
 
 
 def used_share(node: NodeSpec, host: HostState) -> float:

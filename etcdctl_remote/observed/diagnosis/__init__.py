@@ -2,6 +2,5 @@
 
 Start with `member_cause.py`.
 
-Each rule yields a `StatusFinding`. `select` drops what is dangerous or only a consequence, and never what concerns the
-data.
+Each rule yields a `Finding`, and `selection.py` chooses those that `status` shows.
 """

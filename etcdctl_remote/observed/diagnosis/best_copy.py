@@ -7,16 +7,18 @@ cluster that is down. It downloads the databases only if the hosts or the logs s
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import reduce
 
 from ...desired.inventory.abilities import has_start_guard
 from ...desired.inventory.model import ClusterSpec
-from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import NO_FIX, Fix, run, steps
 from ..data.copies import AFTER_LOSS, CopyRanking, DataCopy, is_provably_newer
 from ..state import ClusterState, quorum
 from . import data_loss
-from .remedies import RESTORE
+from .remedies import RECOVER, RESTORE, SALVAGE
 from .split import describe_split
 
 _USUAL_SIZE = 3  # members
@@ -28,17 +30,8 @@ class DataDoubt:
 
     state: ClusterState
     copies: CopyRanking | None = None
-    ahead: Sequence[str] = ()
-    """The members with data that the others have lost."""
-    choice_advice: Sequence[Coded] = ()
-    """The advice on choosing between their data and that of the others."""
-    replacements: Mapping[str, Coded] = field(default_factory=dict)
-    """The advice for the members that must be replaced instead of started, or that never had data, by node."""
-
-    @property
-    def nodes(self) -> tuple[str, ...]:
-        """The members for which the usual advice would be wrong."""
-        return (*self.ahead, *self.replacements)
+    findings: Sequence[Finding] = ()
+    """On the choice between their data and that of the others, and on members that must be replaced or never had data."""
 
 
 def is_down(state: ClusterState) -> bool:
@@ -76,27 +69,25 @@ def cluster_size(cluster: ClusterSpec, state: ClusterState, ranking: CopyRanking
     return voters if state.last_members else (max(in_data, default=0) or voters)
 
 
-def advise_rebuild(ranking: CopyRanking) -> str:
+def advise_rebuild(ranking: CopyRanking) -> Fix:
     """Name the task that rebuilds the cluster from its best copy, or the choices; empty if no copy is usable."""
     bests = [history.best for history in ranking.candidates if history.best]
     choices = [copy for copy in bests if copy.history_label != AFTER_LOSS]  # not what began after the loss
     if len(choices) > 1:
-        commands = ", or ".join(f"{command_for(copy)} for {describe(copy)}" for copy in choices)
-        return f"choose among copies of different histories: run {commands}"
+        commands = (command_for(copy).remark(f"for {describe(copy)}") for copy in choices)
+        return steps("choose among copies of different histories", reduce(Fix.or_else, commands))
     if not choices:
-        return ""
+        return NO_FIX
     (best,) = choices
     if best is not ranking.best:
-        return f"run {command_for(best)}, which brings back {describe(best)}"
+        return command_for(best).which(f"brings back {describe(best)}")
     if not best.is_member:
-        return f"run {RESTORE if best.is_latest else command_for(best)}, which is the newest copy"
-    if best.damaged:
-        return "run `recover`, which salvages what is sound. Delete no file"
-    return "run `recover` to rebuild the cluster from the data that is left"
+        return (RESTORE if best.is_latest else command_for(best)).which("is the newest copy")
+    return SALVAGE if best.damaged else RECOVER
 
 
-def command_for(copy: DataCopy) -> str:
-    return f"`recover --node {copy.name}`" if copy.is_member else f"`restore --from {copy.name}`"
+def command_for(copy: DataCopy) -> Fix:
+    return run("recover", node=copy.name) if copy.is_member else run("restore", from_=copy.name)
 
 
 def describe(copy: DataCopy) -> str:

@@ -9,9 +9,12 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
+from ...values.finding import Finding
+from ...values.fix import on_host, run
 from ..member.matching import member_at_url, peer_url
 from ..member.member_state import Member
 from ..state import ClusterState, HostState
+from .remedies import STOP_ETCD
 
 
 def without_copies(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
@@ -47,16 +50,19 @@ def without_copies(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
     return replace(state, hosts={name: without_copy(host) for name, host in state.hosts.items()})
 
 
-def describe_copied_data(state: ClusterState, host: HostState) -> str:
+def describe_copied_data(state: ClusterState, host: HostState) -> Finding:
     """Say what a running copy does, and the way out. Without the original, the quorum may depend on the copy."""
-    name = host.node
     owner = host.copy_of
     problem = f"runs a copy of {owner}'s data, so it takes the place of {owner}, and its own member is down"
-    stop = f"`sudo systemctl stop etcd` on {name}"
-    replace_node = f"`replace-node --name {name}`"
+    stop = on_host(host.node, STOP_ETCD)
+    rejoin = run("replace-node", name=host.node)
     if owner in state.serving:
-        return f"{problem}. Run {stop}, then {replace_node}"
-    return (
-        f"{problem}. The quorum may depend on the copy: run `backup`, and be ready to start {owner}. Then run {stop}, "
-        f"wait until {owner} is healthy, and run {replace_node}"
+        return Finding("wrong-data", problem, stop.then(rejoin))
+    fix = (
+        run("backup")
+        .also(f"be ready to start {owner}")
+        .then(stop)
+        .then(f"wait until {owner} is healthy")
+        .also(rejoin)
     )
+    return Finding("wrong-data", problem, fix, details=("The quorum may depend on the copy",))

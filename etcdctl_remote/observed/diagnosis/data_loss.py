@@ -6,45 +6,38 @@ once had a leader. `state.denied`: etcd's auth refuses us, so a quorum may exist
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from urllib.parse import urlsplit
 
 from ...desired.inventory.abilities import allows, has_store, is_managed
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...local.installed import page
+from ...values.finding import Finding
+from ...values.fix import NO_FIX, Fix, by_hand, run, see, steps, when
 from ..data.directory import describe_contents
 from ..health import StatusRow
 from ..host.disk import hidden_data
+from ..member.matching import READDRESS
 from ..state import EMPTY_DATABASE, ClusterState, Data, HostState, quorum
 from .log_patterns import Topic
-from .next_start import Obstacle
-from .remedies import RESTORE, RESTORE_BEST, Remedy, is_started_by_hand, wording_of
+from .remedies import RECOVER, RESTORE, RESTORE_BEST, SALVAGE, Remedy, is_started_by_hand, wording_of
 from .split import describe_split
 from .start_obstacles import current_obstacle, damaged_database, just_failed, obstacles
 
 _PAGE = page("docs/troubleshooting.md")
-NEVER_START = "Never start it without its data. If its disk is just not mounted, mount it. Otherwise"
-"""The start of the advice on lost data. The harmless cause comes first, because operators follow advice in its order."""
 GUIDE = f'{_PAGE}, "A member lost its data"'
-ALL_DATA_LOST = (
-    "The cluster's data is lost or not mounted. Do not create a new cluster: "
-    f'see {_PAGE}, "All hosts lost their data"'
-)
+ALL_DATA_LOST = f'do not create a new cluster: see {_PAGE}, "All hosts lost their data"'
+NONE_TO_START = see("status").which("tests why they have no quorum although all of them run")
 _UNLESS_NEW = (
-    "no member has a write-ahead log. If this cluster has ever served, start nothing: "
+    "start nothing if this cluster has ever served, because no member has a write-ahead log: "
     "keep its files, and mount its disks, salvage its databases, or restore a backup"
 )
-
 FOREIGN_FILES_ADVICE = (
     "and no etcd installed by etcdctl-remote wrote these files. If their log is on another disk, mount it. Otherwise "
     "move them away or choose another `paths.data`"
 )
 """What to add about etcd's files without a log, on a host that this cluster was not deployed to."""
-
-
-class NoneToStart(str):
-    """The advice when all members run. Callers recognise it by this class."""
 
 
 def describe_shared_directory(cluster: ClusterSpec, path: str) -> str:
@@ -83,22 +76,29 @@ def runs_without_data(cluster: ClusterSpec, host: HostState) -> bool:
     return bool(host.unit.running and was_ready and host.installed and describe_missing(cluster, host))
 
 
-def runs_without_data_advice(cluster: ClusterSpec, state: ClusterState, host: HostState) -> str:
-    """Describe a member that runs without its data, and what to do."""
-    problem = f"is running, but {describe_missing(cluster, host)}. Do not restart it: it will not come back"
-    return f"{problem}. Run {rescue_commands(cluster, state, host.node)}"
+def runs_without_data_advice(cluster: ClusterSpec, state: ClusterState, host: HostState) -> Finding:
+    """Describe a member that runs without its data, in words that follow its name."""
+    problem = f"is running, but {describe_missing(cluster, host)}"
+    fix = rescue_commands(cluster, state, host.node)
+    return Finding("data-lost", problem, fix, details=("Do not restart it: it will not come back",))
 
 
-def rescue_commands(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
+def never_start(replacement: Fix) -> Fix:
+    """Advise on lost data. The harmless cause comes first, because operators follow advice in its order."""
+    mount = when("if its disk is just not mounted", "mount it")
+    return steps("never start it without its data", mount, when("otherwise", replacement))
+
+
+def rescue_commands(cluster: ClusterSpec, state: ClusterState, name: str) -> Fix:
     """Name the tasks that save the keys of a member that runs without its data, and give it new data."""
     if not state.may_have_quorum and needs_salvage(state):
-        return "`recover`, which salvages what is sound. Delete no file"
+        return SALVAGE
     if state.voter_count(len(cluster.nodes)) == 1:
-        return (
-            f"`backup`, then {RESTORE}. If the backup fails, first read out the keys that older backups lack"
-        )
-    replacement = wording_of(cluster, state).say(Remedy.REPLACE, name)
-    return f"`backup`, then replace it now, while the cluster still works: {replacement}"
+        read_out = when("if the backup fails", "first read out the keys that older backups lack")
+        return steps(run("backup").then(RESTORE), read_out)
+    return run("backup").then(
+        wording_of(cluster, state).replace(name).remark("now, while the cluster still works")
+    )
 
 
 def describe_loss(cluster: ClusterSpec, state: ClusterState, row: StatusRow) -> str:
@@ -146,16 +146,16 @@ def quorum_may_be_unasked(cluster: ClusterSpec, state: ClusterState) -> bool:
     return lacking_files >= quorum(state.voter_count(len(cluster.nodes)))
 
 
-def describe_damage(host: HostState) -> str:
-    """Describe the damage of a member that is down and cannot start with its data; empty if none is proven."""
+def describe_damage(host: HostState) -> Finding | None:
+    """Describe the damage of a member that is down and cannot start with its data; None if none is proven."""
     if host.health.serves_reads or host.data is not Data.MEMBER:
-        return ""
+        return None
     if obstacle := damaged_database(host):
-        return obstacle.symptom
+        return obstacle
     if obstacles(host):  # on a full disk, etcd reports sound data as damaged
-        return ""
+        return None
     failure = host.failure
-    return failure.symptom if failure and just_failed(host) and failure.kind is Topic.DATA else ""
+    return failure.finding if failure and just_failed(host) and failure.kind is Topic.DATA else None
 
 
 def with_data(state: ClusterState) -> tuple[str, ...]:
@@ -175,13 +175,17 @@ def needs_salvage(state: ClusterState) -> bool:
     return bool(with_remains(state)) and not with_data(state)
 
 
-def advise_replacement(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
+def advise_replacement(cluster: ClusterSpec, state: ClusterState, name: str) -> Fix:
     """Advise what to do about a member whose data is lost or damaged."""
     if state.may_have_quorum:
-        return f"replace it with {wording_of(cluster, state).say(Remedy.REPLACE, name)}"
+        return wording_of(cluster, state).replace(name)
     if state.voter_count(len(cluster.nodes)) == 1:
         return advise_start(cluster, state)
-    return f"get the quorum back first: {advise_start(cluster, state)}"
+    return quorum_first(advise_start(cluster, state))
+
+
+def quorum_first(fix: Fix) -> Fix:
+    return when("to get the quorum back first", fix)
 
 
 def quorum_has_data(cluster: ClusterSpec, state: ClusterState) -> bool:
@@ -252,11 +256,10 @@ def majority_readdressed(cluster: ClusterSpec, state: ClusterState) -> bool:
     return not state.has_quorum and at_their_address < quorum(size) <= len(having_data)
 
 
-def advise_start(cluster: ClusterSpec, state: ClusterState, node: str = "") -> str:
+def advise_start(cluster: ClusterSpec, state: ClusterState, node: str = "") -> Fix:
     """Advise which task brings back the members that are down. A command on a host is given only for `node`."""
-    say = wording_of(cluster, state).say
-    if mount_advice := [fix for host in state.hosts.values() if (fix := hidden_data(host))]:
-        return mount_advice[0]
+    if hidden := next(filter(None, map(hidden_data, state.hosts.values())), None):
+        return when(f"because {hidden.problem}", hidden.fix)
     missing_paths = [
         path for host in state.hosts.values() if not host.health.serves_reads for path in host.missing_files
     ]
@@ -267,22 +270,23 @@ def advise_start(cluster: ClusterSpec, state: ClusterState, node: str = "") -> s
         is_started_by_hand(host) and host.data is Data.UNKNOWN for host in state.hosts.values()
     )
     if state.has_quorum or has_unseen_data:
-        return say(Remedy.START if state.unreachable or state.denied else Remedy.REPAIR_OR_START, node)
+        can_deploy = is_managed(cluster) and not (state.unreachable or state.denied)
+        return run("deploy").or_else(run("start")) if can_deploy else wording_of(cluster, state).start(node)
     if majority_readdressed(cluster, state):
         return _advise_readdress(cluster, state)
     return _advise_without_quorum(cluster, state, node)
 
 
-def _advise_readdress(cluster: ClusterSpec, state: ClusterState) -> str:
+def _advise_readdress(cluster: ClusterSpec, state: ClusterState) -> Fix:
     if all(state.hosts[name].unit.active == "inactive" for name in readdressed_nodes(cluster, state)):
-        return (
-            "run `start`, then `readdress` to move the stopped members one by one. If their old addresses no "
-            "longer exist, run `readdress` without `start`"
+        return steps(
+            run("start").then(run("readdress").remark("to move the stopped members one by one")),
+            when("if their old addresses no longer exist", run("readdress").remark("without `start`")),
         )
-    return "run `readdress` to move the members to their addresses in the inventory"
+    return READDRESS
 
 
-def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str) -> str:
+def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str) -> Fix:
     """Advise a start if enough voters have their data, and otherwise what must happen first, or a recovery."""
     able_hosts = _able_to_vote(cluster, state)
     voters = voter_count(cluster, state)
@@ -292,27 +296,28 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
         return state.rebuild_advice
     blocked = _obstacles_by_node(able_hosts)
     if able - len(blocked) < needed <= able:  # enough members have data, but too few of them can start
-        return _advise_unblocking(blocked)
+        first = blocked[min(blocked)].fix
+        return steps(_advise_unblocking(blocked), first and when(f"for {min(blocked)}", first))
     is_new = allows(cluster, "deploy") and not (state.formed or state.unreachable)
-    task = "run `deploy`" if is_new else wording_of(cluster, state).say(Remedy.START, node)
+    task = run("deploy") if is_new else wording_of(cluster, state).start(node)
     waiting = [
         name for name, host in state.hosts.items() if host.unit.running and not host.health.serves_reads
     ]
     if able >= needed and len(waiting) >= max(voters, able):  # every member runs already
-        return NoneToStart("all members run, so none can be started. `status` tests why they have no quorum")
+        return NONE_TO_START
     if able >= needed or is_new:
         return task
     if state.unreachable:
         if able + len(state.unreachable) < needed:  # even with those hosts, a start would give no quorum
-            task = state.rebuild_advice or "run `recover`"
-        return f"make {' '.join(sorted(state.unreachable))} reachable, then {task}"
+            task = state.rebuild_advice or run("recover")
+        return by_hand(f"make {' '.join(sorted(state.unreachable))} reachable").then(task)
     unseen = sorted(name for name, host in state.hosts.items() if host.data is Data.UNKNOWN)
     if unseen and able + len(unseen) >= needed:
-        return f"the data of {', '.join(unseen)} could not be looked at: mend that first, then {task}"
+        return by_hand(f"find out why the data of {', '.join(unseen)} could not be looked at").then(task)
     if _may_be_new(cluster, state):
         blocked = _obstacles_by_node(state.hosts.values())
-        fix = f"fix what keeps {', '.join(sorted(blocked))} from running, then {task}" if blocked else task
-        return f"if the cluster is new, {task}" if node else f"{_UNLESS_NEW}. If it is new, {fix}"
+        fix = _advise_unblocking(blocked).then(task) if blocked else task
+        return when("if the cluster is new", task) if node else steps(_UNLESS_NEW, when("if it is new", fix))
     return advise_recovery(state)
 
 
@@ -329,46 +334,45 @@ def _may_be_new(cluster: ClusterSpec, state: ClusterState) -> bool:
     return all_blank and cluster.cluster_id is None and not state.formed
 
 
-def _obstacles_by_node(hosts: Iterable[HostState]) -> dict[str, Obstacle]:
+def _obstacles_by_node(hosts: Iterable[HostState]) -> dict[str, Finding]:
     return {host.node: obstacle for host in hosts if (obstacle := current_obstacle(host))}
 
 
-def _advise_unblocking(blocked: Mapping[str, Obstacle]) -> str:
-    first = min(blocked)
-    return f"fix what keeps {', '.join(sorted(blocked))} from running. For {first}: {blocked[first].fix}"
+def _advise_unblocking(blocked: Iterable[str]) -> Fix:
+    return by_hand(f"fix what keeps {', '.join(sorted(blocked))} from running")
 
 
-def _advise_missing_files(cluster: ClusterSpec, state: ClusterState, missing_paths: list[str]) -> str:
+def _advise_missing_files(cluster: ClusterSpec, state: ClusterState, missing_paths: list[str]) -> Fix:
     """Name the task that writes missing binaries or certificates. `deploy` refuses while a member has lost its data."""
     without_data = " ".join(
         name for name, host in state.hosts.items() if host.marker and describe_missing(cluster, host)
     )
     if state.has_quorum or not without_data:
-        return "run `deploy`"
+        return run("deploy")
     if not quorum_has_data(cluster, state):  # the caller then advises a recovery
-        return ""
+        return NO_FIX
     if all(Layout.CURRENT in path for path in missing_paths):  # only certificates are missing
-        return "run `rotate-certs`, which writes the missing certificates"
-    return f"take {without_data} out of the inventory for one `deploy`, which repairs and starts the other members"
+        return run("rotate-certs").which("writes the missing certificates")
+    return by_hand(f"take {without_data} out of the inventory for one `deploy`").which(
+        "repairs and starts the other members"
+    )
 
 
-def advise_start_or_replace(cluster: ClusterSpec, state: ClusterState) -> str:
+def advise_start_or_replace(cluster: ClusterSpec, state: ClusterState) -> Fix:
     """Advise how to start the members that are down, and what to do if a required host never comes back."""
     if split := describe_split(state):
-        return split
+        return when(f"because {split.problem}", split.fix)
     fix = advise_start(cluster, state)
     if quorum_has_data(cluster, state) or not state.unreachable:
         return fix
-    instead = wording_of(cluster).say(Remedy.GIVE_UP_HOST)
-    return f"{fix}. If a host is permanently lost, {instead}, then {advise_recovery(state)}"
+    give_up = when("if a host is permanently lost", wording_of(cluster).say(Remedy.GIVE_UP_HOST))
+    return steps(fix, give_up.then(advise_recovery(state)))
 
 
-def advise_recovery(state: ClusterState) -> str:
+def advise_recovery(state: ClusterState) -> Fix:
     """Advise which task brings back a cluster that has permanently lost its quorum."""
     if state.rebuild_advice:
         return state.rebuild_advice
     if with_data(state):
-        return "run `recover` to rebuild the cluster from the data that is left"
-    if needs_salvage(state):
-        return "run `recover`, which salvages what is sound. Delete no file"
-    return f"run {RESTORE_BEST}"
+        return RECOVER
+    return SALVAGE if needs_salvage(state) else RESTORE_BEST

@@ -13,16 +13,16 @@ from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...remote.host import Command, Host
 from ...remote.runners import Container, ContainerUnit
+from ...values.fix import NO_FIX
 from ..connectivity import wire
 from ..connectivity.setup import Url
 from ..host.unit_state import YOUNG
 from ..member.member_state import Member
 from ..member.own_list import ask_own_list
 from ..state import ClusterState, HostState
-from .log_patterns import Topic
 from .log_reader import Failure, find_failure
 from .remedies import (
-    Remedy,
+    OURS,
     command_for_lost_data,
     is_started_by_hand,
     kubelet_retries,
@@ -64,16 +64,17 @@ def failure_in(observed: HostState, journal: Iterable[str]) -> Failure | None:
     unit = observed.unit
     past_startup = unit.running and (unit.active == "active" or (unit.age or 0) >= YOUNG)
     running_at = observed.clock if past_startup else 0.0  # 0: earlier starts count too
-    failure = find_failure(observed.node, journal, running_at, new_data=command_for_lost_data(observed))
+    wording = wording_on(observed)
+    start = NO_FIX if wording is OURS else wording.start(observed.node)
+    failure = find_failure(
+        observed.node, journal, running_at, new_data=command_for_lost_data(observed), attached_start=start
+    )
     if failure is None:
         return None
-    fix = failure.fix
-    if fix and failure.kind is not Topic.MEMBER_LIST:
-        fix = wording_on(observed).say(Remedy.FIX_LOGGED, observed.node, fix=fix)
     # Only systemd logs the exit of a process. For any other runner, a missing process shows that etcd has exited.
     in_container = isinstance(runner_on(observed), Container | ContainerUnit) or kubelet_retries(observed)
     exited = not unit.running and (in_container or is_started_by_hand(observed))
-    return replace(failure, fix=fix, ended=failure.ended or exited)
+    return replace(failure, ended=failure.ended or exited)
 
 
 def _own_members(cluster: ClusterSpec, generation: Generation | None, host: Host) -> tuple[Member, ...]:

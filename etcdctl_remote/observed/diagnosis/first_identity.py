@@ -15,6 +15,8 @@ from ...desired.host import identity
 from ...remote.runners import Runner, Unit
 from ...values import untrusted
 from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import NO_FIX, Fix, by_hand, on_host, run, steps, when
 from ...values.quantities import pluralize
 from ..state import ClusterState, HostState
 
@@ -63,49 +65,54 @@ class FirstIdentity:
             symptom += ". Its files show use of the v2 API"
         return Coded("first-identity", symptom)
 
-    def advice(self, state: ClusterState) -> str:
+    def finding(self, state: ClusterState) -> Finding:
         """Advise how this etcd can join the observed cluster. A former member of that cluster must never start empty."""
         entry = next((member for member in state.last_members if member.name == self.member), None)
+        cause = CAUSE
         if self.v3_keys is None:
-            return f"{CAUSE}. Keep its data. If it is down, {self.runner.advise_start(self.node)}; then run `status`"
-        if entry and entry.started:
-            return (
-                f"{self.member} has run in this cluster with other data than that in {self.data}. Do not start it empty: "
-                f"give it that data again, or run `remove-node --name {self.node}` and add it as a new member"
+            fix = steps("keep its data", when("if it is down", self.runner.advise_start(self.node))).then(
+                run("status")
             )
-        condition = "To make it join" if entry else "If it has never run as a member of this cluster"
-        steps = self._advise_saving_v2_keys() if self.shows_v2_use else self.advise_moving()
-        return f"{CAUSE}. {condition}, {steps}{self._advise_restoring()}"
+        elif entry and entry.started:
+            cause = f"{self.member} has run in this cluster with other data than that in {self.data}"
+            rejoin = run("remove-node", name=self.node).also("add it as a new member")
+            fix = by_hand("do not start it empty: give it that data again").or_else(rejoin)
+        else:
+            condition = "to make it join" if entry else "if it has never run as a member of this cluster"
+            joining = self._advise_saving_v2_keys() if self.shows_v2_use else self.advise_moving()
+            fix = steps(when(condition, joining), self._advise_restoring())
+        return Finding("first-identity", self.symptom, fix, details=(cause,))
 
     @property
     def _aside(self) -> str:
         return f"{self.data}/{FIRST_DATA}"
 
-    def advise_moving(self) -> str:
+    def advise_moving(self) -> Fix:
         """Say how the data is moved aside, and what that costs: no caller has proof that it holds no keys."""
-        cost = "Clients then no longer see any keys in that data"
+        cost = "clients then no longer see any keys in that data"
         if self.wal or not isinstance(self.runner, Unit):
-            return f"{self._describe_moving()}. {cost}"
+            return steps(self._describe_moving(), cost)
         move = shlex.join(("mv", "-T", f"{self.data}/member", self._aside))
         start = f"systemctl daemon-reload && systemctl --no-block start {self.runner}"
-        steps = f"systemctl stop {self.runner} && {move} && {start}"
-        return f"move its data aside: run `sudo sh -c {shlex.quote(steps)}` on {self.node}. {cost}"
+        line = f"systemctl stop {self.runner} && {move} && {start}"
+        return steps(
+            on_host(self.node, f"sudo sh -c {shlex.quote(line)}").which("moves its data aside"), cost
+        )
 
     def _describe_moving(self) -> str:
         log = f", move the files in {self.wal} to a safe place" if self.wal else ""
         return f"stop {self.runner}{log}, move {self.data}/member to {self._aside}, and start it again"
 
-    def _advise_saving_v2_keys(self) -> str:
+    def _advise_saving_v2_keys(self) -> Fix:
         """Print no command for the move, because people type advice as printed."""
-        return (
-            "first copy the v2 keys that you need, while it runs with enable-v2: no backup or restore holds them. "
-            f"Only then {self._describe_moving()}"
-        )
+        copy = "first copy the v2 keys that you need, while it runs with enable-v2: no backup or restore holds them"
+        return steps(copy, f"only then {self._describe_moving()}")
 
-    def _advise_restoring(self) -> str:
+    def _advise_restoring(self) -> Fix:
         if not self.v3_keys:
-            return ""
-        return (
-            ". To bring its v3 keys into the cluster afterwards, run "
-            f"`restore --from {self.node}:{FIRST_DATA} --foreign --prefix /`, or with the prefix that they have"
+            return NO_FIX
+        restore = run("restore", from_=f"{self.node}:{FIRST_DATA}", foreign=True, prefix="/")
+        return when(
+            "to bring its v3 keys into the cluster afterwards",
+            restore.remark("(or with the prefix that they have)"),
         )

@@ -6,6 +6,7 @@ import json
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import takewhile
 
 from ...etcd.api.stream import PROBE_USER
 from ...values import untrusted
@@ -20,7 +21,7 @@ _PLACES = {"remote-peer-id", "remote-addr", "ip-addresses", "dir", "path", "envi
 _PRIORITIES = {"2": "fatal", "3": "error", "4": "warn"}  # syslog's numbers
 _FAILED = re.compile("Failed with result")
 _DECLINED = re.compile(
-    r"condition check|Condition check|asserts failed|Refusing\.|configuration has fatal error"
+    r"condition check|Condition check|asserts failed|Refusing\.|configuration has fatal error|Dependency failed"
 )
 """What systemd logs instead of a start."""
 _NOT_RUN = re.compile(r"status=2[0-4][0-9]/[A-Z]|Failed at step|result 'resources'|'exec-condition'")
@@ -29,6 +30,7 @@ _ROUTINE = re.compile(
     r"^(?:Start|Stopp)(?:ing|ed) |^Failed to start |Scheduled restart|Consumed |restart counter|^/"
 )
 _OWN_UNIT = re.compile(r"^\S+\.service: ")
+_STOPPING = re.compile("Stopping ")
 _RESTARTED = "Scheduled restart"
 
 
@@ -91,7 +93,7 @@ def last_starts(journal: Iterable[str]) -> list[list[Line]]:
             starts.append([])
         start = line.start or start
         starts[-1].append(line)
-    *before, last = starts
+    *before, last = map(_until_stop, starts)
     in_restart_loop = bool(before) and any(_RESTARTED in line.text for line in (*before[-1], *last))
     follows_failed_start = in_restart_loop and has_ended(before[-1])
     if not follows_failed_start or could_not_run(last):
@@ -101,6 +103,11 @@ def last_starts(journal: Iterable[str]) -> list[list[Line]]:
     # journald misses the lines of a process that ends at once.
     has_lost_its_lines = all(line.by_systemd for line in last)
     return [before[-1] if has_lost_its_lines else last]
+
+
+def _until_stop(start: list[Line]) -> list[Line]:
+    """Cut off what follows a request to stop. An exit there, even by a kill, says nothing about a start."""
+    return list(takewhile(lambda line: not (line.by_systemd and _STOPPING.match(line.text)), start))
 
 
 def parse(entry: str) -> Line | None:

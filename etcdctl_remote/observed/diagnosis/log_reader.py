@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
+from ...values.commands import ShellLine, TaskCall
+from ...values.finding import Finding
+from ...values.fix import NO_FIX, Fix, by_hand, run, steps, when
 from ...values.quantities import pluralize
 from .journal_lines import (
     FATAL,
@@ -23,11 +26,11 @@ SHOWN = 2
 """Decisive lines shown for each node."""
 NORMAL_STOP_ERRORS = re.compile("use of closed network connection|http: Server closed|context canceled")
 """Errors that etcd logs at every normal stop."""
-QUOTATION = re.compile(r'\. Its log says:(?:\n +".*")+')
-"""Finds what `Failure.quotation` has put into a sentence."""
 RECENT = 60.0
 """Seconds before the end of a start, or before now, in which a warning can explain a failure."""
-_DIED = re.compile(r"panic: |fatal error: |.*(?:Main|Control) process exited")
+CRASH = re.compile(r"panic: |fatal error: |runtime(?:/cgo)?: |SIG[A-Z]+: ")
+"""How the report of a crashed Go program begins."""
+_DIED = re.compile(rf"{CRASH.pattern}|.*(?:Main|Control) process exited")
 """What Go and systemd log when etcd dies. These lines are not JSON."""
 
 
@@ -39,7 +42,7 @@ class Failure:
     """The decisive lines."""
     means: str = ""
     """Empty if the cause is not known."""
-    fix: str = ""
+    fix: Fix = NO_FIX
     kind: Topic | None = None
     ended: bool = False
     """Whether the process has exited. What a running one logs may be an effect, not the cause."""
@@ -47,13 +50,9 @@ class Failure:
     """When the last decisive line was logged, by the host's clock."""
 
     @property
-    def symptom(self) -> str:
-        """The cause, with the decisive lines below it."""
-        return f"{self.means or 'the cause is not known'}{self.quotation}"
-
-    @property
-    def quotation(self) -> str:
-        return ". Its log says:" + "".join(f'\n      "{line}"' for line in self.lines)
+    def finding(self) -> Finding:
+        code = "data-lost" if self.kind is Topic.DATA else "unhealthy"
+        return Finding(code, self.means or "the cause is not known", self.fix, log=self.lines)
 
 
 @dataclass(frozen=True)
@@ -68,12 +67,17 @@ class LogComplaint:
 
 
 def find_failure(
-    node: str, journal: Iterable[str], running_at: float = 0.0, new_data: str = ""
+    node: str,
+    journal: Iterable[str],
+    running_at: float = 0.0,
+    *,
+    new_data: Fix = NO_FIX,
+    attached_start: Fix = NO_FIX,
 ) -> Failure | None:
     """Explain the last start in a journal of JSON entries; None if it says nothing.
 
     `running_at` is the host's present time if its etcd has run for a while, else 0. Earlier starts are then ignored.
-    `new_data` is the task that gives this member new data, if it is not `replace-node`.
+    `new_data` gives this member new data, if `replace-node` does not. `attached_start` starts it, if it is another tool's.
     """
     starts = last_starts(journal)
     if running_at:
@@ -85,19 +89,17 @@ def find_failure(
         if recognised := _recognise(decisive):
             cause, hits = recognised
             values = _values(cause, hits, node)
-            values["new_data"] = new_data or f"`replace-node --name {node}`"
             return Failure(
                 lines=tuple(map(format_line, hits[-SHOWN:])),
                 means=cause.means.format_map(values).rstrip(": "),
-                fix=cause.fix.format_map(values),
+                fix=_fix(cause, values, new_data or run("replace-node", name=node), attached_start),
                 kind=cause.kind,
                 ended=ended,
                 at=hits[-1].at,
             )
         if could_not_run(lines) and (of_systemd := systemd_lines(lines)):
-            fix = "mend what systemd names, then run `deploy`"
             words = tuple(map(format_line, of_systemd[:SHOWN]))
-            return Failure(words, "systemd cannot run etcd", fix, ended=not running_at, at=of_systemd[-1].at)
+            return Failure(words, "systemd cannot run etcd", ended=not running_at, at=of_systemd[-1].at)
         if errors := _error_lines(decisive):
             return Failure(tuple(map(format_line, errors[-SHOWN:])), ended=ended, at=errors[-1].at)
     return None
@@ -146,7 +148,7 @@ def _decisive(lines: Sequence[Line]) -> list[Line]:
 
 def _recognise(lines: Sequence[Line]) -> tuple[Cause, list[Line]] | None:
     for cause in KNOWN_CAUSES:
-        if hits := _distinct(line for line in lines if cause.pattern.search(line.summary)):
+        if hits := _distinct(line for line in lines if re.search(cause.pattern, line.summary)):
             return cause, hits
     return None
 
@@ -163,9 +165,29 @@ class _Blank(dict[str, str]):
         return ""
 
 
+def _fix(cause: Cause, values: _Blank, new_data: Fix, attached_start: Fix) -> Fix:
+    fix = by_hand(cause.by_hand.format_map(values))
+    if not attached_start or cause.kind is Topic.CLUSTER:
+        fix = steps(fix, _filled(cause.if_ours, values))
+    elif fix and cause.kind not in (Topic.DATA, Topic.PEERS):
+        fix = fix.then(attached_start)
+    return steps(fix, cause.new_data and when(cause.new_data, new_data))
+
+
+def _filled(template: Fix, values: _Blank) -> Fix:
+    def fill(action: TaskCall | ShellLine | str) -> TaskCall | ShellLine | str:
+        if isinstance(action, TaskCall):
+            return TaskCall(
+                action.task, tuple((flag, value.format_map(values)) for flag, value in action.flags)
+            )
+        return action.format_map(values) if isinstance(action, str) else action
+
+    return Fix(tuple(replace(step, action=fill(step.action)) for step in template.steps))
+
+
 def _values(cause: Cause, hits: Sequence[Line], node: str) -> _Blank:
     """Collect the pattern's groups: `peers` from all lines, the others from the last line that has them."""
-    matches = [match for line in hits if (match := cause.pattern.search(line.summary))]
+    matches = [match for line in hits if (match := re.search(cause.pattern, line.summary))]
     values = _Blank(node=node)
     for match in matches:
         for name, value in match.groupdict().items():

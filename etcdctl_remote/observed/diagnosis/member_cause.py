@@ -6,10 +6,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from ...desired.inventory.abilities import allows, is_managed
 from ...desired.inventory.model import ClusterSpec
+from ...values.basis import Basis
+from ...values.finding import Finding
+from ...values.fix import by_hand, run, see, steps, when
 from ...values.quantities import size
-from ..basis import Basis
 from ..host.disk import full
 from ..host.unit_state import YOUNG
 from ..member.ports import outdated_binds
@@ -17,9 +21,8 @@ from ..state import ClusterState, HostState
 from . import data_loss
 from .log_patterns import Topic
 from .new_address import lost_address
-from .next_start import Obstacle
 from .other_clusters import describe_cloned_host, describe_other_data
-from .remedies import Remedy, wording_of
+from .remedies import wording_of
 from .split import serves_alone
 from .start_obstacles import current_obstacle, missing_files, obstacles
 from .unit_process import unheard_start
@@ -30,81 +33,77 @@ LARGE_DATABASE = 100 << 20
 """Bytes of a database that may take seconds to load."""
 
 
-def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Obstacle | None:
-    """Say what is wrong on a member's own host; None if nothing is seen there."""
+def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Finding | None:
+    """Say what is wrong on a member's own host, in words that follow "n1 is down: "; None if nothing is seen there."""
     host = state.hosts[name]
     if host.health.ok or "member list" in host.denied:  # it answers, so only its next start can be at risk
         return next(iter(obstacles(host)), missing_files(host) if host.missing_files else unheard_start(host))
     if copies := [other.node for other in state.hosts.values() if other.copy_of == name]:
-        fix = f"keep its data, and stop etcd on {copies[0]} first"
-        return Obstacle(f"{copies[0]} has taken its place", fix, Basis.CERTAIN)
+        fix = by_hand(f"keep its data, and stop etcd on {copies[0]} first")
+        return Finding("unhealthy", f"{copies[0]} has taken its place", fix, basis=Basis.CERTAIN)
     if damage := data_loss.describe_damage(host):
-        fix = f"do not repair or delete it by hand: {data_loss.advise_replacement(cluster, state, name)}"
-        return Obstacle(damage, fix, Basis.CERTAIN)
+        fix = steps("do not repair or delete it by hand", data_loss.advise_replacement(cluster, state, name))
+        return replace(damage, fix=fix, basis=Basis.CERTAIN)
     if cause := current_obstacle(host):
         return cause
     bound_address = outdated_binds(cluster, state).get(name)
     outdated = bound_address not in (None, "127.0.0.1", "::1") and allows(cluster, "readdress")
     # Only the bound address is new. A new peer URL gets its own advice.
     if outdated and name not in data_loss.readdressed_nodes(cluster, state):
-        symptom = f"it still binds {bound_address}, not its new address {cluster.node(name).bind_address}"
-        return Obstacle(symptom, "run `readdress`", Basis.CERTAIN)
-    if host.failure and host.failure.ended and not host.failure.means:  # an exit of unknown cause
-        start = wording_of(cluster, state).say(Remedy.START, name)
-        return Obstacle(host.failure.symptom, f"mend what the log names, then {start}", Basis.SEEN)
-    return None
+        problem = f"it still binds {bound_address}, not its new address {cluster.node(name).bind_address}"
+        return Finding("unhealthy", problem, run("readdress"), basis=Basis.CERTAIN)
+    is_unknown_exit = host.failure and host.failure.ended and not host.failure.means
+    return host.failure.finding if host.failure and is_unknown_exit else None
 
 
-def describe_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
-    """Put the result of `find_cause` into words that follow the member's name; empty if there is no cause."""
+def describe_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Finding | None:
+    """Say what the result of `find_cause` means for the member, in words that follow its name."""
+    host = state.hosts[name]
     cause = find_cause(cluster, state, name)
-    return f"{describe_problem(state.hosts[name], cause)}; {cause.fix}" if cause else ""
-
-
-def describe_problem(host: HostState, cause: Obstacle) -> str:
-    """Say what a cause means for a member, without its fix."""
-    symptom = cause.symptom
+    if cause is None:
+        return None
+    condition = f"is down{' and cannot start' if obstacles(host) else ''}: "
     if host.unit.frozen:
-        return f"does not respond: {symptom}"
-    if cause in host.overrides:
-        warning = "is running but must not be restarted" if host.unit.running else "must not be started"
-        return f"{warning}: {symptom}"
-    if host.health.unheard or (host.unit.running and host.unit.active == "active"):
+        condition = "does not respond: "
+    elif cause in host.overrides:
+        condition = "is running but must not be restarted: " if host.unit.running else "must not be started: "
+    elif host.health.unheard or (host.unit.running and host.unit.active == "active"):
+        condition = "is running, but "
         if obstacles(host):
-            return f"is running but would not start again: {symptom}. Do not restart it"
-        return f"is running, but {symptom}"
-    if host.unit.active == "activating":
-        return f"keeps crashing: {symptom}"
-    return f"is down{' and cannot start' if obstacles(host) else ''}: {symptom}"
+            condition = "is running but would not start again: "
+            cause = replace(cause, details=(*cause.details, "Do not restart it"))
+    elif host.unit.active == "activating":
+        condition = "keeps crashing: "
+    return replace(cause, problem=f"{condition}{cause.problem}")
 
 
-def describe_unhealthy(cluster: ClusterSpec, state: ClusterState, name: str) -> str:
+def describe_unhealthy(cluster: ClusterSpec, state: ClusterState, name: str) -> Finding:
     """Describe a running but unhealthy member, and what to do. If the others have a quorum, a restart is harmless."""
     host = state.hosts[name]
     unit = host.unit
+    logs = see("logs", node=name)
     if cause := describe_cause(cluster, state, name):
         return cause
     if unit.active == "activating" and unit.crashes > EARLY_EXITS and (unit.age or 0) < YOUNG:
-        return f"keeps exiting and restarting ({unit.crashes} times so far): `logs --node {name}` shows why"
+        return Finding("unhealthy", f"keeps exiting and restarting ({unit.crashes} times so far)", logs)
     why = host.endpoint_error or host.members_error or f"etcd does not respond ({unit.active})"
     quorum_is_safe = state.has_quorum and (state.tolerates or 0) >= 0  # -1: writes have stopped
-    quorum_note = (
+    caveat = (
         "the others keep the quorum"
         if quorum_is_safe
         else "one node at a time, as the quorum may depend on it"
     )
-    say = wording_of(cluster, state).say
-    restart_advice = f"If it stays unhealthy, {say(Remedy.RESTART, name)} ({quorum_note})"
-    if (logged := host.failure) and logged.fix and logged.kind is not Topic.PEERS:
-        return f"is running but unhealthy: {why}. Its log shows that {logged.means}; {logged.fix}. {restart_advice}"
+    restart = when("if it stays unhealthy", wording_of(cluster, state).restart(name).remark(f"({caveat})"))
+    if (logged := host.failure) and logged.means and logged.kind is not Topic.PEERS:
+        shown = (f"Its log shows that {logged.means}",)
+        return Finding("unhealthy", f"is running but unhealthy: {why}", steps(logged.fix, restart), shown)
     if unit.active == "activating":
-        loading = (
-            f" etcd may be loading a database of {size(host.db_file_bytes)}."
-            if host.db_file_bytes > LARGE_DATABASE
-            else ""
+        is_large = host.db_file_bytes > LARGE_DATABASE
+        loading = (f"etcd may be loading a database of {size(host.db_file_bytes)}",) if is_large else ()
+        return Finding(
+            "unhealthy", f"was started but is not ready: {why}", logs, (*loading, "Do not restart it")
         )
-        return f"was started but is not ready: {why}.{loading} Do not restart it. See `logs --node {name}`"
-    return f"is running but unhealthy: {why}. See `logs --node {name}`. {restart_advice}"
+    return Finding("unhealthy", f"is running but unhealthy: {why}", steps(logs, restart))
 
 
 def nodes_with_own_cause(cluster: ClusterSpec, state: ClusterState) -> set[str]:

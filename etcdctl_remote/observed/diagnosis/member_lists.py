@@ -14,7 +14,8 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec, Version
-from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import run
 from ...values.quantities import join_words, pluralize
 from ..member.matching import member_of
 from ..member.member_state import Member
@@ -79,36 +80,35 @@ def nodes_with_wrong_list(state: ClusterState) -> list[str]:
     return sorted(name for name, host in state.serving.items() if host.zombies or lists_differ(state))
 
 
-def describe_wrong_lists(state: ClusterState) -> Coded | None:
-    """Say what is wrong with the lists; None if nothing is."""
+def describe_wrong_lists(state: ClusterState) -> Finding | None:
+    """Say what is wrong with the lists. The repair takes the leader's data, whose log is the longest when members stop."""
     if not nodes_with_wrong_list(state):
         return None
-    return Coded("wrong-member-list", _describe_zombies(state) or _describe_difference(state))
+    problem, *details = _describe_zombies(state) or _describe_difference(state)
+    recover = run("recover", node=state.leader or min(state.serving))
+    fix = recover.which("stops all members, and starts them with the same keys and a new list")
+    return Finding("wrong-member-list", problem, fix, tuple(details))
 
 
-def advise_new_list(state: ClusterState) -> str:
-    """Name the repair. It takes the leader's data, whose log is the longest when the members stop."""
-    node = state.leader or min(state.serving)
-    return f"run `recover --node {node}`, which stops all members, and starts them with the same keys and a new list"
-
-
-def _describe_zombies(state: ClusterState) -> str:
+def _describe_zombies(state: ClusterState) -> tuple[str, ...]:
     nodes = sorted(name for name, host in state.serving.items() if host.zombies)
     zombies = sorted({f"{member.id:x}" for name in nodes for member in state.hosts[name].zombies})
     if not zombies:
-        return ""
+        return ()
     return (
         f"the member list on {join_words(nodes)} has {pluralize(len(zombies), 'former member')} without a vote "
-        f"({', '.join(zombies)}). These are the zombie members of a known bug, etcd-io/etcd#20967: etcd 3.6 reads an "
-        "outdated copy of the list, as left by a restore with etcdctl 3.4. Removing one can crash every member"
+        f"({', '.join(zombies)})",
+        "These are the zombie members of a known bug, etcd-io/etcd#20967: etcd 3.6 reads an outdated copy of the list, "
+        "as left by a restore with etcdctl 3.4",
+        "Removing one can crash every member",
     )
 
 
-def _describe_difference(state: ClusterState) -> str:
+def _describe_difference(state: ClusterState) -> tuple[str, ...]:
     lists = "; ".join(f"on {join_words(nodes)}: {listed}" for listed, nodes in _nodes_by_list(state).items())
     return (
-        f"the members have different member lists ({lists}). etcd 3.6 reads a copy of the list that patches before "
-        "3.5.26 did not keep up to date (etcd-io/etcd#19557, #20967)"
+        f"the members have different member lists ({lists})",
+        "etcd 3.6 reads a copy of the list that patches before 3.5.26 did not keep up to date (etcd-io/etcd#19557, #20967)",
     )
 
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 
 from ...desired.inventory.model import Version
+from ...values.finding import Finding
+from ...values.fix import Fix, run
 from ..state import ClusterState
 
 
@@ -18,17 +20,16 @@ def line_of(version: str) -> str:
     return version.rpartition(".")[0]
 
 
-def advise_one_version(running: Collection[Version], desired: Version) -> str:
+def advise_one_version(running: Collection[Version], desired: Version) -> Fix:
     """Name both `upgrade` and `downgrade`: we cannot see which of the two was interrupted and left the versions mixed."""
     low = min(running)
     high = max(running)
     lower = low if low.minor_version == high.minor_version else low.minor_version
-    return (
-        f"`upgrade --to {max(high, desired)}` (or `downgrade --to {lower}`) brings all members to one version"
-    )
+    either = run("upgrade", to=str(max(high, desired))).or_else(run("downgrade", to=str(lower)))
+    return either.remark("to bring all members to one version")
 
 
-def downgrade_notes(state: ClusterState) -> Iterator[str]:
+def downgrade_notes(state: ClusterState) -> Iterator[Finding]:
     """Report a downgrade in progress. An upgrade to 3.7 also starts one to 3.5, to make members write a snapshot."""
     endpoints = state.endpoints.values()
     for target in sorted({endpoint.downgrade for endpoint in endpoints} - {""}):
@@ -37,10 +38,12 @@ def downgrade_notes(state: ClusterState) -> Iterator[str]:
         begun = any(endpoint.version.startswith(f"{minor}.") for endpoint in endpoints)
         may_be_upgrade = minor == "3.5" and not begun
         other_origin = ", or was left over by an interrupted upgrade to 3.7" if may_be_upgrade else ""
-        yield (
-            f"a downgrade to {minor} is in progress{other_origin}: run `upgrade --to {newest}` to cancel it, or "
-            f"`downgrade --to {minor}` to continue it"
+        fix = (
+            run("upgrade", to=newest)
+            .remark("to cancel it")
+            .or_else(run("downgrade", to=minor).remark("to continue it"))
         )
+        yield Finding("downgrade-unfinished", f"a downgrade to {minor} is in progress{other_origin}", fix)
 
 
 def version_key(version: str) -> tuple[int, ...]:

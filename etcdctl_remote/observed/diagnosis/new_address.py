@@ -6,7 +6,8 @@ from collections.abc import Iterator
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...values import untrusted
-from ...values.codes import Coded
+from ...values.finding import Finding
+from ...values.fix import by_hand, run
 from ..host.addresses import addresses_in
 from ..member.matching import advise_peer_url, member_of, other_port, peer_url
 from ..state import ClusterState, HostState
@@ -24,17 +25,22 @@ def lost_address(host: HostState) -> str:
     return min(addresses_in([first]) - addresses_in([others[-1]]), default="")  # the set has at most one
 
 
-def describe_lost_address(node: NodeSpec, host: HostState) -> Coded | None:
+def describe_lost_address(node: NodeSpec, host: HostState) -> Finding | None:
     """Describe a member whose host has lost its address. It still answers on the loopback, and so looks healthy."""
     lost = lost_address(host)
     if not (lost and host.health.ok):
         return None
-    edit_first = f"write the new one into `nodes.{node.name}`, then " if lost == node.address else ""
-    message = f"{node.name} does not have the address {lost}, so clients cannot reach its etcd there"
-    return Coded("new-address", f"{message}: {edit_first}run `readdress`")
+    fix = run("readdress")
+    if lost == node.address:
+        fix = by_hand(f"write the new one into `nodes.{node.name}`").then(fix)
+    return Finding(
+        "new-address",
+        f"{node.name} does not have the address {lost}, so clients cannot reach its etcd there",
+        fix,
+    )
 
 
-def outdated_peer_urls(cluster: ClusterSpec, state: ClusterState) -> Iterator[Coded]:
+def outdated_peer_urls(cluster: ClusterSpec, state: ClusterState) -> Iterator[Finding]:
     """Find the serving members whose peer URL in the member list has another address than the inventory gives."""
     for node in cluster.nodes:
         member = member_of(cluster, state, node)
@@ -42,4 +48,4 @@ def outdated_peer_urls(cluster: ClusterSpec, state: ClusterState) -> Iterator[Co
             continue
         if peer_url(cluster, node) not in ("", *member.peer_urls):  # "": the node's address is unknown
             message = f"{node.name}: the member list still has its peer URL {','.join(member.peer_urls)}"
-            yield Coded("new-address", f"{message}: {advise_peer_url(cluster, node, member)}")
+            yield Finding("new-address", message, advise_peer_url(cluster, node, member))

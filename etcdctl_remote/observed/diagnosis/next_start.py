@@ -8,27 +8,11 @@ from dataclasses import dataclass, field
 from posixpath import basename
 
 from ...values import untrusted
-from ..basis import UNCONFIRMED, Basis
 
 _DATA_OWNER = re.compile(r"(?P<user_id>[0-9]{1,10}) (?P<group_id>[0-9]{1,10}) (?P<user>\S+) (?P<group>\S+)")
 _LIMIT = re.compile(r"(?P<file>/.+)\|(MemoryMax|MemoryLimit|LimitNOFILE|TasksMax)\s*=\s*(.*)")
 _AMOUNT = re.compile(r"([0-9]{1,18}(?:\.[0-9]{1,9})?) ?([KMGT]?)")  # such as 512M or 1.5G
 _FACTORS = {"": 1, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40}
-
-
-@dataclass(frozen=True)
-class Obstacle:
-    """One thing that keeps a member from starting or running, and how to remove it."""
-
-    symptom: str
-    fix: str
-    basis: Basis
-    fixed_by_deploy: bool = False
-    """Whether `deploy` removes it, by writing the member's files."""
-
-    def __str__(self) -> str:
-        doubt = "" if self.basis.is_decisive else f". {UNCONFIRMED}"
-        return f"{self.symptom}{doubt}; {self.fix}"
 
 
 @dataclass(frozen=True)

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections import Counter
 
 from ...desired.layout import Layout
+from ...values.finding import Finding
+from ...values.fix import Fix, by_hand, on_host, run, steps, when
 from ..state import ClusterState, Data, HostState, quorum
 from .copied_data import describe_copied_data
-from .remedies import Remedy, wording_on
+from .remedies import STOP_ETCD, wording_on
 
 
 def inventory_cluster_id(state: ClusterState, nodes: int) -> int | None:
@@ -43,49 +45,46 @@ def several_clusters(state: ClusterState) -> str:
     return f"more than one cluster responds: {ids}" if len(state.cluster_ids) > 1 else ""
 
 
-def advise_other_clusters(state: ClusterState) -> dict[str, str]:
-    """Give advice for each host of another cluster; for all hosts if the inventory's cluster is unknown."""
+def advise_other_clusters(state: ClusterState) -> dict[str, Finding]:
+    """Advise each host of another cluster, or all if the inventory's is unknown. The words follow the host's name."""
     if len(state.cluster_ids) < 2:
         return {}
-    if state.inventory_cluster_id is None:
-        return {
-            name: f"is a member of cluster {id:x}, which may or may not be the inventory's cluster. Check which "
-            f"cluster has your keys: {_command_to_show_keys(state, name)}. Then run `sudo systemctl stop etcd` on "
-            "the nodes of the other cluster, and `status` to see how they can join"
-            for id, names in state.cluster_ids.items()
-            for name in names
-        }
-    ours_is_up = any(host.cluster_id == state.inventory_cluster_id for host in state.serving.values())
-    fix = (
-        "`replace-node --name {}` to move its data aside and add it to the cluster"
-        if ours_is_up
-        else "`status` for the next step"
-    )
-    return {
-        name: f"is a member of cluster {id:x}, but the inventory's cluster is {state.inventory_cluster_id:x} (on "
-        f"{' '.join(state.cluster_ids[state.inventory_cluster_id])}): "
-        f"run `sudo systemctl stop etcd` on {name}, then {fix.format(name)}"
-        for id, names in state.cluster_ids.items()
-        if id != state.inventory_cluster_id
-        for name in names
-    }
+    others = {id: names for id, names in state.cluster_ids.items() if id != state.inventory_cluster_id}
+    return {name: _in_other_cluster(state, name, id) for id, names in others.items() for name in names}
 
 
-def describe_cloned_host(state: ClusterState, name: str) -> str:
-    """Say that a host is a clone of another member's host, and how to remove etcd from it; empty for any other host.
+def _in_other_cluster(state: ClusterState, name: str, id: int) -> Finding:
+    ours = state.inventory_cluster_id
+    if ours is None:
+        stop = on_host("", STOP_ETCD).remark("on the nodes of the other cluster")
+        fix = when("to check which cluster has your keys", _show_keys(state, name)).then(stop)
+        problem = f"is a member of cluster {id:x}, which may or may not be the inventory's cluster"
+        return Finding(
+            "several-clusters", problem, fix.also(run("status").remark("to see how they can join"))
+        )
+    next_step = run("status").remark("for the next step")
+    if any(host.cluster_id == ours for host in state.serving.values()):
+        next_step = run("replace-node", name=name).remark("to move its data aside and add it to the cluster")
+    nodes = " ".join(state.cluster_ids[ours])
+    problem = f"is a member of cluster {id:x}, but the inventory's cluster is {ours:x} (on {nodes})"
+    return Finding("several-clusters", problem, on_host(name, STOP_ETCD).then(next_step))
+
+
+def describe_cloned_host(state: ClusterState, name: str) -> Finding | None:
+    """Say that a host is a clone of another member's host, and how to remove etcd from it; None for any other host.
 
     This is said only if the original is healthy and has its data: otherwise the copy may be all that is left.
     """
     host = state.hosts.get(name)
     if not (host and host.installed and (marker := host.marker)) or marker.name == name:
-        return ""
+        return None
     if host.data_member_id not in (None, marker.member_id):  # only the marker was copied: the data is its own
-        return ""
+        return None
     original = state.serving.get(marker.name)
     if not (original and original.marker == marker and original.data is Data.MEMBER):
-        return ""
+        return None
     if host.unit.pid == original.unit.pid:  # no clone: both nodes of the inventory are the same machine
-        return ""
+        return None
     config = host.installed
     subfolders = {config.data: "member"} | ({config.wal: "wal"} if config.wal else {})
     move_aside = [f"mv -T {path}/{folder} {path}/moved-aside.copy" for path, folder in subfolders.items()]
@@ -94,41 +93,39 @@ def describe_cloned_host(state: ClusterState, name: str) -> str:
         ("systemctl disable --now etcd", *move_aside, f"rm -r {member_files}", "systemctl daemon-reload")
     )
     task = "replace-node" if any(member.name == name for member in state.members) else "add-node"
-    return (
-        f"is a copy of {marker.name}: it has the identity, keys and data of that member, and must never run as it. "
-        f"Blank it with `sudo sh -c '{blank_command}'` on {name}, then run `{task} --name {name}`"
-    )
+    problem = f"is a copy of {marker.name}: it has the identity, keys and data of that member, and must never run as it"
+    blank = on_host(name, f"sudo sh -c '{blank_command}'").remark("to blank it")
+    return Finding("cloned-host", problem, blank.then(run(task, name=name)))
 
 
-def describe_other_data(state: ClusterState, host: HostState) -> str:
-    """Warn if a host has the data of another member or cluster, and say what to do."""
+def describe_other_data(state: ClusterState, host: HostState) -> Finding | None:
+    """Describe a host with the data of another member or cluster, in words that follow its name."""
     if host.copy_of:
         return describe_copied_data(state, host)
     serving_ids = {other.cluster_id for other in state.serving.values()}
     # Only a silent member is suspect: with another cluster's data, etcd waits for a quorum and never responds.
     if host.endpoint or host.installed is None or host.data is not Data.MEMBER or host.ids_in_log is None:
-        return ""
+        return None
     cluster_id, member_id = host.ids_in_log
+    rejoin = run("replace-node", name=host.node).remark("to move this data aside and add it as a new member")
     if not host.unit.running and (owner := _owner(state, host, member_id)):
-        return (
-            f"has the data of {owner}, so starting it would run that member twice. Put its own data back, or run "
-            f"`replace-node --name {host.node}` to move this data aside and add it as a new member"
-        )
+        problem = f"has the data of {owner}, so starting it would run that member twice"
+        return Finding("wrong-data", problem, by_hand("put its own data back").or_else(rejoin))
     if len(serving_ids) != 1 or cluster_id in serving_ids:
-        return ""
-    serving_nodes = sorted(state.serving)
+        return None
+    serving = sorted(state.serving)
     running_ids = " ".join(f"{id:x}" for id in serving_ids if id)
     problem = f"has data of cluster {cluster_id:x}, but cluster {running_ids} is running"
-    if len(serving_nodes) < quorum(len(state.hosts) + len(state.unreachable)):
-        return (
-            f"{problem} on {' '.join(serving_nodes)} only. "
-            f"Check whether the running cluster has your keys: {_command_to_show_keys(state, serving_nodes[0])}. "
-            f"If it has them all, run `replace-node --name {host.node}` to add {host.node} to it. If not, leave the "
-            f"data on {host.node} untouched and run `sudo systemctl stop etcd` on {' '.join(serving_nodes)}"
-        )
-    return (
-        f"{problem}: run `replace-node --name {host.node}` to move this data aside and add it as a new member"
+    if len(serving) >= quorum(len(state.hosts) + len(state.unreachable)):
+        return Finding("wrong-data", problem, rejoin)
+    fix = steps(
+        when("to check whether the running cluster has your keys", _show_keys(state, serving[0])),
+        when("if it has them all", rejoin),
+        when("if not", f"leave the data on {host.node} untouched").also(
+            on_host(" ".join(serving), STOP_ETCD)
+        ),
     )
+    return Finding("wrong-data", f"{problem} on {' '.join(serving)} only", fix)
 
 
 def _owner(state: ClusterState, host: HostState, id: int) -> str:
@@ -142,5 +139,5 @@ def _owner(state: ClusterState, host: HostState, id: int) -> str:
     return ""
 
 
-def _command_to_show_keys(state: ClusterState, node: str) -> str:
-    return wording_on(state.hosts[node]).say(Remedy.READ_KEYS, node, keys="/ --prefix --keys-only --limit 9")
+def _show_keys(state: ClusterState, node: str) -> Fix:
+    return wording_on(state.hosts[node]).read_keys(node, "/ --prefix --keys-only --limit 9")

@@ -17,9 +17,10 @@ from ...desired.host.build_host_spec import Membership, flags
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...values import untrusted
-from ..basis import Basis
+from ...values.finding import Finding
+from ...values.fix import by_hand, on_host, run, when
 from ..state import Data, HostState
-from .next_start import Obstacle
+from .start_obstacles import needs_repair
 from .start_sources import Launch, SourcedValue, SourceKind, StartSource, in_order, launch, option
 
 FORBIDDEN_FLAGS = {
@@ -72,7 +73,7 @@ class _Change:
 
 def find_overrides(
     cluster: ClusterSpec, host: HostState, sources: Sequence[StartSource]
-) -> tuple[Obstacle, ...]:
+) -> tuple[Finding, ...]:
     """Judge a start from the files on disk, and from what systemd has loaded. Return one obstacle for each source."""
     if host.old_unit or (host.unit.running and not host.installed):  # another installation still runs etcd
         sources = [source for source in sources if not source.file.startswith(_MOVED_BY_ADOPTION)]
@@ -85,19 +86,19 @@ def find_overrides(
         changes += [
             change for change in _changes(host, loaded, expected) if change.setting not in changed_on_disk
         ]
-    by_source: dict[StartSource, Obstacle] = {}
+    by_source: dict[StartSource, Finding] = {}
     for change in changes:
         by_source.setdefault(change.origin.source, _to_obstacle(host, change, expected))
     return tuple(by_source.values()) or tuple(_return_to_old_data(host, on_disk))
 
 
-def _return_to_old_data(host: HostState, start: Launch) -> Iterator[Obstacle]:
+def _return_to_old_data(host: HostState, start: Launch) -> Iterator[Finding]:
     """Find an edit of the data directory that was undone while etcd still runs with it."""
     named = start.flags.get("data-dir")
     if host.stray and host.unit.running and named and named.value.rstrip("/") != host.stray.data:
         directory = untrusted.quotable(named.value, most=200)
         symptom = f"it runs with its data in {host.stray}, but would start with that in {directory}"
-        yield Obstacle(symptom, "follow the advice of `status`", Basis.CERTAIN, fixed_by_deploy=True)
+        yield needs_repair(symptom, by_hand("follow the advice of `status`"), by_deploy=True)
 
 
 def _expected_flags(cluster: ClusterSpec, host: HostState, unit: Sequence[StartSource]) -> dict[str, str]:
@@ -183,7 +184,7 @@ def _replacements(cluster: ClusterSpec, sources: Sequence[StartSource]) -> Itera
                     yield _Change(key, line, f"sets {key} for {paths[-1]}, which {FIXED_FLAGS['data-dir']}")
 
 
-def _to_obstacle(host: HostState, change: _Change, expected: Mapping[str, str]) -> Obstacle:
+def _to_obstacle(host: HostState, change: _Change, expected: Mapping[str, str]) -> Finding:
     """Name the source, and the command that takes the setting out of it."""
     source = change.origin.source
     variable = shlex.quote(change.origin.variable)
@@ -197,21 +198,26 @@ def _to_obstacle(host: HostState, change: _Change, expected: Mapping[str, str]) 
             undo_script = shlex.quote(
                 f"s#--{change.setting}=[^ ]*#--{change.setting}={untrusted.line(expected[change.setting])}#"
             )
-            fix = f"unless etcd has run with that, undo the edit: run `{edit} {undo_script} {file} && {_RELOAD}` on {node}"
+            fix = when(
+                "unless etcd has run with that",
+                on_host(node, f"{edit} {undo_script} {file} && {_RELOAD}").remark("to undo the edit"),
+            )
         case SourceKind.UNIT:
-            fix = "run `deploy` to fix the unit"
+            fix = run("deploy").remark("to fix the unit")
         case SourceKind.LOADED:
             files = [Layout.UNIT, *(untrusted.line(line.value) for line in option([source], "DropInPaths"))]
             symptom = f"what systemd loaded earlier from {' '.join(files)} {change.effect}"
             # For a member that is down, advise `deploy`: it reloads, and also ends a start that is under way.
             is_down = host.unit.needs_reload and host.unit.active != "active"
-            fix = "run `deploy` to load the files" if is_down else f"run `{_RELOAD}` on {node}"
+            fix = run("deploy").remark("to load the files") if is_down else on_host(node, _RELOAD)
         case SourceKind.MANAGER:
             symptom = f"systemd's environment for all services {change.effect}"
-            fix = f"run `sudo systemctl unset-environment {variable} && {_RELOAD}` on {node}"
+            fix = on_host(node, f"sudo systemctl unset-environment {variable} && {_RELOAD}")
         case SourceKind.VARIABLES | SourceKind.DEFAULTS:
-            fix = f"remove it there, or rename it with `{edit} 's/{variable} *=/OFF_&/g' {file} && {_RELOAD}` on {node}"
+            rename = on_host(node, f"{edit} 's/{variable} *=/OFF_&/g' {file} && {_RELOAD}")
+            fix = by_hand("remove it there").or_else(rename.remark("to rename it"))
         case _:
-            fix = f"correct that file, or disable it with `sudo mv {file} {file}.off && {_RELOAD}` on {node}"
+            disable = on_host(node, f"sudo mv {file} {file}.off && {_RELOAD}")
+            fix = by_hand("correct that file").or_else(disable.remark("to disable it"))
     is_our_unit = source.kind in (SourceKind.UNIT, SourceKind.LOADED)
-    return Obstacle(symptom, fix, Basis.CERTAIN, fixed_by_deploy=is_our_unit)
+    return needs_repair(symptom, fix, by_deploy=is_our_unit)

@@ -7,47 +7,28 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum, unique
+from functools import reduce
 
 from ...desired.inventory.model import ClusterSpec
 from ...remote.runners import OUR_UNIT, Runner, StaticPod, Stoppable, Unit
+from ...values.fix import Fix, by_hand, on_host, run, steps
 from ..state import ClusterState, Data, HostState
 
 OWNER = "the tool that installed the cluster"
 ERASES = "Bitnami's start script can erase the data"
-RESTORE = "`restore --from latest`"
-RESTORE_BEST = f"{RESTORE} (if `status` lists a better copy, use that)"
+STOP_ETCD = "sudo systemctl stop etcd"
+RESTORE = run("restore", from_="latest")
+RESTORE_BEST = RESTORE.remark("(if `status` lists a better copy, use that)")
 """For advice from code that has not compared the backups and the members' data to find the best copy."""
+RECOVER = run("recover").remark("to rebuild the cluster from the data that is left")
+SALVAGE = steps(run("recover").which("salvages what is sound"), "delete no file")
 
 
 @unique
 class Remedy(Enum):
-    """Something that helps, as a pair: (words for our installation, for an attached one). `say` fills in the braces."""
+    """Words for a message, as a pair: (for our installation, for an attached one). `say` fills in the braces."""
 
-    START = "run `start`", "{start}"
-    REPAIR_OR_START = "run `deploy` or `start`", "{start}"
-    RESTART = "run `sudo systemctl restart --no-block etcd` on {node}", "{restart}"
-    RESTART_ALL = "run `restart`", "{restart}"
-    STOP_ALL = "run `stop`", "{stop}"
-    CONTINUE = "run `sudo systemctl kill -s CONT etcd`", "run `sudo kill -CONT {pid}`"
-    ENABLE = "run `deploy`", "run `sudo systemctl enable {runner}` on {node}"
-    LOAD_UNIT = "`deploy`", "{start}"
-    AFTER_EDIT = "run `deploy`", "{start}"
-    FIX_LOGGED = "{fix}", "mend what the log names, on {node} or in {runner}, then {start}"
-    FIX_SETTING = "{fix}, if it is wrong there. Then run `deploy`, which rewrites the unit", "{fix}"
-    REPLACE = "`replace-node --name {node}`", "{replace}"
-    JOIN = (
-        "run `{task} --name {node}` to add it",
-        "if it was removed on purpose, run `remove-node --name {node}`; otherwise run {replace}",
-    )
     START_LEARNER = "start it first with `add-node`", "start it first"
-    PROMOTE = (
-        "`add-node --name {node}` promotes it once it has caught up",
-        "{node} is a learner, and does not vote: finish its join with {owner}, or run {replace}",
-    )
-    GIVE_UP_MEMBER = (
-        "put a new host at its address, then run `replace-node --name {node}`",
-        "run `remove-node --name {node}`",
-    )
     GIVE_UP_HOST = "put a blank host at its address or remove it from the inventory", "delete it from `nodes`"
     DESTROY = "`destroy`", "{owner}"
     UPGRADE = "run `upgrade --to {version}`", "upgrade to {version} with {owner}"
@@ -60,7 +41,6 @@ class Remedy(Enum):
         "set `settings: {{{settings}}}` in the inventory and run `deploy`",
         "give etcd the settings {{{settings}}}, with {owner}",
     )
-    RAISE_QUOTA = "raise `settings.{flag}` and run `deploy`", "raise `{flag}` in {file} and {restart}"
     SET_QUOTA = "the inventory's `settings`", "each member's settings, and {restart}"
     MORE_CPU = "set `service: {{CPUWeight: 10000}}` in the inventory and run `deploy`", "give etcd more CPU"
     RAISE_CPU_LIMIT = (
@@ -71,7 +51,6 @@ class Remedy(Enum):
         "raise `MemoryMax` and `MemoryHigh` (see `systemctl cat etcd` there)",
         "raise its memory limit with {owner}",
     )
-    READ_KEYS = "`etcdctl --node {node} -c 'get {keys}'`", "etcdctl's `get {keys}` on {node}"
     DELETE_KEYS = "`etcdctl -c 'del …'` still works", "see `usage`"
 
     def __init__(self, ours: str, attached: str) -> None:
@@ -81,38 +60,83 @@ class Remedy(Enum):
 
 @dataclass(frozen=True)
 class Wording:
-    """Puts remedies into words for a cluster that we have installed."""
+    """The fixes for a cluster that we have installed. Without a `node`, a fix is for all members."""
 
-    def say(self, remedy: Remedy, node: str = "", **values: object) -> str:
-        """Word a remedy for a `node`, or else for all members."""
-        return remedy.ours.format(node=node, **values)
+    def say(self, remedy: Remedy, **values: object) -> str:
+        return remedy.ours.format(**values)
+
+    def start(self, node: str = "") -> Fix:
+        return run("start")
+
+    def start_edited(self, node: str = "") -> Fix:
+        """Start a member after its unit has changed."""
+        return run("deploy")
+
+    def restart(self, node: str = "") -> Fix:
+        return on_host(node, "sudo systemctl restart --no-block etcd") if node else run("restart")
+
+    def stop(self) -> Fix:
+        return run("stop")
+
+    def replace(self, node: str) -> Fix:
+        return run("replace-node", name=node)
+
+    def promote(self, node: str) -> Fix:
+        return run("add-node", name=node).which("promotes it once it has caught up")
+
+    def read_keys(self, node: str, keys: str) -> Fix:
+        return run("etcdctl", node=node, c=f"get {keys}")
 
 
 @dataclass(frozen=True)
 class AttachedWording(Wording):
-    """Puts remedies into words for a cluster that another tool has installed. They depend on what runs each member."""
+    """The fixes for a cluster that another tool has installed. They depend on what runs each member."""
 
     hosts: tuple[HostState, ...] = ()
 
-    def say(self, remedy: Remedy, node: str = "", **values: object) -> str:
-        hosts = [host for host in self.hosts if node in ("", host.node)]
-        down = [host for host in hosts if not host.unit.running and host.data in (Data.MEMBER, Data.UNKNOWN)]
-        # The words for {start}, {restart} and {replace}: our tasks, unless a special case below overrides them.
-        tasks = {"start": "run `start`", "replace": OURS.say(Remedy.REPLACE, node)}
-        tasks["restart"] = f"run `restart --node {node}`" if node else "run `restart`"
-        if any(map(is_started_by_hand, self.hosts)):
-            tasks["start"] = f"start etcd with {OWNER}"
-            tasks["restart"] = f"restart {node or 'the members one at a time'} with {OWNER}"
-        if not all(map(can_rejoin, hosts or self.hosts)):
-            tasks["replace"] = f"`remove-node --name {node}` once it is stopped, and add it with {OWNER}"
+    def say(self, remedy: Remedy, **values: object) -> str:
+        return remedy.attached.format(owner=OWNER, restart=self.restart(), **values)
+
+    def start(self, node: str = "") -> Fix:
+        stopped = (host for host in self._hosts(node) if not host.unit.running)
+        down = [host for host in stopped if host.data in (Data.MEMBER, Data.UNKNOWN)]
+        start = by_hand(f"start etcd with {OWNER}") if self._needs_owner else run("start")
         if down and all(is_started_by_hand(host) or kubelet_retries(host) for host in down):
-            tasks["start"] = "; ".join(runner_on(host).advise_start(host.node) for host in down)
-        if any(host.installed and host.installed.start_erases for host in hosts):
-            for task in ("start", "restart"):
-                tasks[task] = f"run `backup` first, because {ERASES}; then {tasks[task]}"
-        tasks["stop"] = " and ".join(map(_advise_stop, hosts)) or "stop etcd"
-        runner = runner_on(hosts[0]) if hosts else "its settings"
-        return remedy.attached.format(node=node, owner=OWNER, runner=runner, **tasks, **values)
+            start = steps(*(runner_on(host).advise_start(host.node) for host in down))
+        return self._after_backup(node, start)
+
+    def start_edited(self, node: str = "") -> Fix:
+        return self.start(node)
+
+    def restart(self, node: str = "") -> Fix:
+        by_owner = by_hand(f"restart {node or 'the members one at a time'} with {OWNER}")
+        return self._after_backup(node, by_owner if self._needs_owner else run("restart", node=node))
+
+    def stop(self) -> Fix:
+        return reduce(Fix.also, map(_advise_stop, self.hosts)) if self.hosts else by_hand("stop etcd")
+
+    def replace(self, node: str) -> Fix:
+        if all(map(can_rejoin, self._hosts(node) or self.hosts)):
+            return super().replace(node)
+        return run("remove-node", name=node).remark("once it is stopped").also(f"add it with {OWNER}")
+
+    def promote(self, node: str) -> Fix:
+        return by_hand(f"finish its join with {OWNER}").or_else(self.replace(node))
+
+    def read_keys(self, node: str, keys: str) -> Fix:
+        return by_hand(f"run etcdctl's `get {keys}` on {node}")
+
+    def _hosts(self, node: str) -> list[HostState]:
+        return [host for host in self.hosts if node in ("", host.node)]
+
+    @property
+    def _needs_owner(self) -> bool:
+        return any(map(is_started_by_hand, self.hosts))
+
+    def _after_backup(self, node: str, start: Fix) -> Fix:
+        if any(host.installed and host.installed.start_erases for host in self._hosts(node)):
+            return run("backup").remark(f"first, because {ERASES}").then(start)
+        return start
 
 
 OURS = Wording()
@@ -129,17 +153,17 @@ def wording_on(*hosts: HostState) -> Wording:
     return AttachedWording(hosts) if attached else OURS
 
 
-def command_for_lost_data(host: HostState) -> str:
+def command_for_lost_data(host: HostState) -> Fix:
     """Name the task that gives a member new data, for code that sees only its host."""
     if host.members is None:  # it gave no member list, so count the members in its unit
         size = len(host.installed.initial_cluster) if host.installed else 0
         return command_for_lost_member(host.node, size, wording_on(host))
     if sum(not member.learner for member in host.members) == 1 and not host.health.learning:  # sole voter
         return RESTORE_BEST
-    return wording_on(host).say(Remedy.REPLACE, host.node)
+    return wording_on(host).replace(host.node)
 
 
-def command_for_lost_member(node: str, size: int, wording: Wording = OURS) -> str:
+def command_for_lost_member(node: str, size: int, wording: Wording = OURS) -> Fix:
     """Name the task for a member that is down without its data. `replace-node` needs a quorum of the others.
 
     `size` is the number of members, or 0 if that is unknown.
@@ -147,8 +171,8 @@ def command_for_lost_member(node: str, size: int, wording: Wording = OURS) -> st
     if size == 1:
         return RESTORE_BEST
     if size == 2:  # the one other member has no quorum
-        return "`recover`"
-    return f"{wording.say(Remedy.REPLACE, node)}, or `recover` if there is no quorum"
+        return run("recover")
+    return wording.replace(node).or_else(run("recover").remark("if there is no quorum"))
 
 
 def runner_on(host: HostState) -> Runner:
@@ -170,6 +194,8 @@ def kubelet_retries(host: HostState) -> bool:
     return isinstance(runner, StaticPod) and not runner.stopped
 
 
-def _advise_stop(host: HostState) -> str:
+def _advise_stop(host: HostState) -> Fix:
     runner = runner_on(host)
-    return runner.advise_stop(host.node) if isinstance(runner, Stoppable) else f"stop {runner} on {host.node}"
+    if isinstance(runner, Stoppable):
+        return runner.advise_stop(host.node)
+    return by_hand(f"stop {runner} on {host.node}")

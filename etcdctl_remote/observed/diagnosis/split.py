@@ -13,6 +13,8 @@ from itertools import combinations, permutations
 
 from ...values import untrusted
 from ...values.codes import Coded, code_of
+from ...values.finding import Finding
+from ...values.fix import NO_FIX, Fix, by_hand, run, steps, when
 from ...values.quantities import join_words
 from ..state import ClusterState, HostState, quorum
 from .first_identity import FIRST_DATA
@@ -87,32 +89,42 @@ def _without_answer(host: HostState, why: Coded) -> HostState:
     )
 
 
-def describe_split(state: ClusterState) -> str:
-    """Name the sides that `without_answers` has described, and say what to do; empty if there is no split."""
+def describe_split(state: ClusterState) -> Finding | None:
+    """Name the sides that `without_answers` has described, and say what to do; None if there is no split."""
     errors = (host.endpoint_error for host in state.hosts.values())
     sides = [error for error in errors if code_of(error) == _SPLIT]
     if not sides:
-        return ""
+        return None
     is_attached = any(host.installed and host.installed.connect for host in state.hosts.values())
-    stop = "stop etcd on all hosts" if is_attached else "run `stop`"
-    return (
-        f"the cluster is split: {'; '.join(sides)}. A member was restored on its own, or started without its data or "
-        "with --force-new-cluster, or it keeps the identity of a first start before it was configured. "
-        f"Delete no data. If a firewall keeps the sides apart, {stop} before you open it, or one side can stop "
-        f"the other. {_advise_on_outsiders(state)}`recover --node NODE` gives all members the data of one, and saves "
-        "the other sides as backups. If members were removed on purpose, delete them from the inventory instead"
+    stop = by_hand("stop etcd on all hosts") if is_attached else run("stop")
+    causes = (
+        "A member was restored on its own, or started without its data or with --force-new-cluster, or it keeps the "
+        "identity of a first start before it was configured"
     )
+    fix = steps(
+        "delete no data",
+        when(
+            "if a firewall keeps the sides apart",
+            stop.remark("before you open it, or one side can stop the other"),
+        ),
+        _advise_on_outsiders(state),
+        run("recover", node="NODE").which(
+            "gives all members the data of one, and saves the other sides as backups"
+        ),
+        when("if members were removed on purpose", "delete them from the inventory instead"),
+    )
+    return Finding(_SPLIT, f"the cluster is split: {'; '.join(sides)}", fix, details=(causes,))
 
 
-def _advise_on_outsiders(state: ClusterState) -> str:
+def _advise_on_outsiders(state: ClusterState) -> Fix:
     """Say what must precede `recover`, which refuses a host whose cluster ID is not the inventory's."""
     outsiders = sorted(name for name, why in state.unreachable.items() if code_of(why) == "first-identity")
     if not outsiders:
-        return ""
-    return (
-        f"No task replaces or saves the data of {join_words(outsiders)}. To give it up, first stop etcd there, and rename "
-        f"member in its data directory to {FIRST_DATA}; later, `restore --from NODE:{FIRST_DATA} --foreign --prefix /` "
-        "can fetch its v3 keys. "
+        return NO_FIX
+    return steps(
+        f"to give up the data of {join_words(outsiders)}, which no task replaces or saves, first stop etcd there, and "
+        f"rename member in its data directory to {FIRST_DATA}",
+        f"later, `restore --from NODE:{FIRST_DATA} --foreign --prefix /` can fetch its v3 keys",
     )
 
 

@@ -9,15 +9,16 @@ from __future__ import annotations
 from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
-from ...values.codes import Coded
+from ...values.finding import Finding, Trait
+from ...values.fix import Fix, by_hand, on_host, run, steps, when
 from ..host.unit_state import Directories
 from ..state import ClusterState, Data, HostState
 from .data_loss import advise_replacement
 
-_MATCH_INVENTORY = "change `paths` in the inventory to match the host, then run `deploy`"
+_MATCH_INVENTORY = by_hand("change `paths` in the inventory to match the host").then(run("deploy"))
 
 
-def describe_stray_data(cluster: ClusterSpec, state: ClusterState, host: HostState) -> Coded | None:
+def describe_stray_data(cluster: ClusterSpec, state: ClusterState, host: HostState) -> Finding | None:
     """Name the directories that a running member uses instead of the inventory's, with a fix that loses no write."""
     if not (host.stray and host.unit.active == "active"):
         return None
@@ -25,21 +26,23 @@ def describe_stray_data(cluster: ClusterSpec, state: ClusterState, host: HostSta
     symptom = f"{host.node} runs with its data in {host.stray}, but the inventory says {expected}"
     if _has_old_state(cluster, host):
         symptom += ", where the data is out of date"
-    return Coded("wrong-data", symptom).with_fix(_advise(cluster, state, host, host.stray), joint=". ")
+    return Finding("wrong-data", symptom, _advise(cluster, state, host, host.stray))
 
 
-def _advise(cluster: ClusterSpec, state: ClusterState, host: HostState, stray: Directories) -> str:
+def _advise(cluster: ClusterSpec, state: ClusterState, host: HostState, stray: Directories) -> Fix:
     has_old_state = _has_old_state(cluster, host)
     if not has_old_state and all(other.stray for other in state.serving.values()):
-        return f"Delete nothing, and {_MATCH_INVENTORY}"
+        return by_hand("delete nothing").also(_MATCH_INVENTORY)
     if state.voter_count(len(cluster.nodes)) == 1:
         can_move = has_old_state and stray.wal == (cluster.paths.wal or "")
-        return f"Delete nothing, and {_advise_move(cluster, host, stray) if can_move else _MATCH_INVENTORY}"
+        return by_hand("delete nothing").also(
+            _advise_move(cluster, host, stray) if can_move else _MATCH_INVENTORY
+        )
     replacement = advise_replacement(cluster, state, host.node)
     # A drop-in would send the new member to the same directory.
-    if lasting := next((override for override in host.overrides if not override.fixed_by_deploy), None):
-        return f"Do not restart it. {lasting}. Then {replacement}"
-    return f"Do not restart it: {replacement}"
+    if lasting := next((each for each in host.overrides if not each.has(Trait.MENDED_BY_DEPLOY)), None):
+        replacement = when(f"because {lasting.problem}", lasting.fix).then(replacement)
+    return steps("do not restart it", replacement)
 
 
 def _has_old_state(cluster: ClusterSpec, host: HostState) -> bool:
@@ -49,7 +52,7 @@ def _has_old_state(cluster: ClusterSpec, host: HostState) -> bool:
     return any(path in host.former_directories for path in cluster.paths.directories)
 
 
-def _advise_move(cluster: ClusterSpec, host: HostState, stray: Directories) -> str:
+def _advise_move(cluster: ClusterSpec, host: HostState, stray: Directories) -> Fix:
     """Advise the only member of a cluster, which cannot be replaced. Only `member` moves: a mount point cannot."""
     home = cluster.paths.data
     aside = f"moved-aside.{datetime.now(UTC):%Y%m%dT%H%M%S}"
@@ -61,4 +64,4 @@ def _advise_move(cluster: ClusterSpec, host: HostState, stray: Directories) -> s
         f"mv -T {stray.data}/member {stray.data}/{aside}",
     )
     line = " && ".join(f"sudo {command}" for command in commands)
-    return f"move the data back, which stops the cluster: run `{line}` on {host.node}, then follow `status`"
+    return on_host(host.node, line).which("stops the cluster and moves the data back").then("follow `status`")

@@ -7,6 +7,8 @@ from dataclasses import dataclass
 
 from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec
+from ...values.finding import Finding
+from ...values.fix import Fix, run, steps, when
 from ..health import StatusRow
 from ..member.matching import name_argument
 from ..rows import rows
@@ -23,19 +25,19 @@ class Vacancy:
     new: str
 
     @property
-    def command(self) -> str:
-        return f"`replace-node --name {self.lost} --with {self.new}`"
+    def command(self) -> Fix:
+        return run("replace-node", name=self.lost, with_=self.new)
 
-    def __str__(self) -> str:
+    @property
+    def finding(self) -> Finding:
+        problem = f"{self.new} is in the inventory but is not a member, and {self.lost} is"
         if self.lost_in_inventory:
-            return (
-                f"{self.new} is in the inventory but is not a member, and {self.lost} is unreachable. If {self.lost} is "
-                f"permanently lost, run {self.command}. Otherwise bring it back first"
+            fix = steps(
+                when(f"if {self.lost} is permanently lost", self.command), "otherwise bring it back first"
             )
-        return (
-            f"{self.new} is in the inventory but is not a member, and {self.lost} is a member but is not in the "
-            f"inventory. Run {self.command}, or add {self.lost} to the inventory again"
-        )
+            return Finding("replaceable", f"{problem} unreachable", fix)
+        fix = self.command.or_else(f"add {self.lost} to the inventory again")
+        return Finding("replaceable", f"{problem} a member but is not in the inventory", fix)
 
 
 def vacancies(

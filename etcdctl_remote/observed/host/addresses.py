@@ -14,7 +14,7 @@ from ipaddress import IPv4Interface, IPv6Interface, ip_address, ip_interface
 from urllib.parse import urlsplit
 
 from ...values import untrusted
-from ...values.codes import Coded
+from ...values.finding import Finding
 
 CLIENT_URLS = "advertise-client-urls"
 PEER_URLS = "initial-advertise-peer-urls"
@@ -26,8 +26,7 @@ _SETTINGS = (*_LISTENERS, CLIENT_URLS, PEER_URLS, "initial-cluster")
 class AddressFault:
     """A setting, certificate, member list entry or inventory entry that still has a host's former address."""
 
-    node: str
-    advice: Coded
+    finding: Finding
     failing_url: str = ""
     """The URL at which clients fail because of this fault; empty if they do not."""
     present_url: str = ""

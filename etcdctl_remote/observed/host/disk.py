@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from ...values import untrusted
+from ...values.finding import Finding
+from ...values.fix import by_hand, on_host, run, steps, when
 from ..diagnosis.remedies import command_for_lost_data
 from ..state import HostState
 from .file_state import Disk, Mount
@@ -49,21 +51,20 @@ def mounts(lines: Sequence[str]) -> tuple[Mount, ...]:
     )
 
 
-def hidden_data(host: HostState) -> str:
-    """Give the advice for a member whose data exists where etcd cannot see it; empty for any other member."""
+def hidden_data(host: HostState) -> Finding | None:
+    """Describe a member whose data exists where etcd cannot see it; None for any other member."""
     if host.unlinked_log and host.installed:  # after `adopt`, etcd reaches its log through a symlink
-        return (
-            f"the link to its log in {host.installed.wal} is gone. Run `sudo ln -sT . {host.installed.paths.wal_dir}` on "
-            f"{host.node}, then `start`"
+        link = on_host(host.node, f"sudo ln -sT . {host.installed.paths.wal_dir}")
+        return Finding(
+            "disk-unmounted", f"the link to its log in {host.installed.wal} is gone", link.then(run("start"))
         )
     if not host.unmounted:
-        return ""
+        return None
     units = " ".join(shlex.quote(mount.unit) for mount in host.unmounted)
     places = " and ".join(mount.path for mount in host.unmounted)
-    return (
-        f"{places} is not mounted. Run `sudo systemctl start {units}` on {host.node}, then `start`. If that disk is "
-        f"lost, run {command_for_lost_data(host)}"
-    )
+    mounting = on_host(host.node, f"sudo systemctl start {units}").then(run("start"))
+    fix = steps(mounting, when("if that disk is lost", command_for_lost_data(host)))
+    return Finding("disk-unmounted", f"{places} is not mounted", fix)
 
 
 def full(host: HostState) -> bool:
@@ -71,13 +72,12 @@ def full(host: HostState) -> bool:
     return host.disk is not None and host.disk.free < SEGMENT
 
 
-def few_inodes(host: HostState) -> str:
-    """Warn if under 5 % of the inodes are free. Below `FEWEST_INODES` it is empty again: that is a start obstacle."""
+def few_inodes(host: HostState) -> Iterator[Finding]:
+    """Warn if under 5 % of the inodes are free. Below `FEWEST_INODES`, that is an obstacle to a start instead."""
     usage = host.inodes
-    if usage is None or not FEWEST_INODES <= usage.free < usage.size // 20:
-        return ""
-    return (
-        f"the disk {usage.mount} on {host.node} has only {usage.free} of {usage.size} inodes left "
-        f"(`df -i {shlex.quote(usage.mount)}`), and etcd exits when it cannot create a file: "
-        "delete files that are not etcd's"
-    )
+    if usage and FEWEST_INODES <= usage.free < usage.size // 20:
+        problem = (
+            f"the disk {usage.mount} on {host.node} has only {usage.free} of {usage.size} inodes left "
+            f"(`df -i {shlex.quote(usage.mount)}`), and etcd exits when it cannot create a file"
+        )
+        yield Finding("few-inodes", problem, by_hand("delete files that are not etcd's"))

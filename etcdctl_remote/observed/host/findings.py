@@ -16,7 +16,7 @@ class Grade(StrEnum):
 
 
 @dataclass(frozen=True)
-class Finding:
+class CheckResult:
     """One check on one node. `message` is the value seen if the check has passed, and otherwise the fix."""
 
     node: str
@@ -32,7 +32,7 @@ class Finding:
 _SEVERITY = {Grade.PASS: 0, Grade.WARN: 1, Grade.FAIL: 2}
 
 
-def worst_last(findings: Iterable[Finding]) -> tuple[Finding, ...]:
+def worst_last(findings: Iterable[CheckResult]) -> tuple[CheckResult, ...]:
     """Sort by severity, the worst last, because a terminal shows the end of a long table.
 
     Findings of the same severity keep their order.
@@ -40,12 +40,12 @@ def worst_last(findings: Iterable[Finding]) -> tuple[Finding, ...]:
     return tuple(sorted(findings, key=lambda finding: _SEVERITY[finding.result]))
 
 
-def document(findings: Iterable[Finding]) -> dict[str, object]:
+def document(findings: Iterable[CheckResult]) -> dict[str, object]:
     """Return the JSON shape: `{"result": [{"node", "check", "result", "message"}]}`; some have `lines`, too."""
     return {"result": [_as_json(finding) for finding in worst_last(findings)]}
 
 
-def _as_json(finding: Finding) -> dict[str, object]:
+def _as_json(finding: CheckResult) -> dict[str, object]:
     entry: dict[str, object] = {
         "node": finding.node,
         "check": finding.check,

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from ...etcd.api.gateway import MemberApi
 from ...pki.profiles import common_name
+from ...values.fix import Fix, on_host, run, steps, when
 
 if TYPE_CHECKING:
     from ..state import ClusterState, HostState
@@ -37,18 +38,20 @@ def denial(node: str, host: HostState) -> str:
     return f"{text}; a read through this member also failed: {read_error}" if read_error else text
 
 
-def advise_users(nodes: Iterable[str], etcdctl: str) -> str:
+def advise_users(nodes: Iterable[str], etcdctl: str) -> Fix:
     """Give the commands that create the missing users. They prompt for root's password.
 
     `etcdctl` is its path on the nodes; our wrapper is next to it.
     """
     first, *others = map(user, nodes)
-    also = f". Do the same for {', '.join(others)}" if others else ""
-    return (
-        "run `deploy`, which creates the users if the CA's key is on this computer. Otherwise, "
-        "on a node, with the password of etcd's root user, run "
-        f"`sudo {etcdctl}.sh --user root user add {first} --no-password` (skip this if the user exists), then "
-        f"`sudo {etcdctl}.sh --user root user grant-role {first} root`{also}"
+    as_root = f"sudo {etcdctl}.sh --user root user"
+    add = on_host("", f"{as_root} add {first} --no-password").remark("(skip this if the user exists)")
+    return steps(
+        run("deploy").which("creates the users if the CA's key is on this computer"),
+        when("otherwise, on a node, with the password of etcd's root user", add).then(
+            on_host("", f"{as_root} grant-role {first} root")
+        ),
+        f"do the same for {', '.join(others)}" if others else "",
     )
 
 

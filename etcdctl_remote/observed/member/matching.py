@@ -11,8 +11,11 @@ from dataclasses import replace
 from urllib.parse import urlsplit
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...values.fix import Fix, by_hand, run, steps
 from ..state import ClusterState, HostState
 from .member_state import Member
+
+READDRESS = run("readdress").remark("to move the members to their addresses in the inventory")
 
 
 def peer_url(cluster: ClusterSpec, node: NodeSpec) -> str:
@@ -101,28 +104,25 @@ def other_port(cluster: ClusterSpec, node: NodeSpec, member: Member) -> bool:
     )
 
 
-def advise_peer_url(cluster: ClusterSpec, node: NodeSpec, member: Member) -> str:
+def advise_peer_url(cluster: ClusterSpec, node: NodeSpec, member: Member) -> Fix:
     """Advise what to do when a member's peer URL differs from the inventory's."""
+    fix = READDRESS
     if other_port(cluster, node, member):
         same_port = all(urlsplit(url).port == cluster.ports.peer for url in member.peer_urls)
-        advice = (
-            f"`deploy` moves the members to the new peer {'scheme' if same_port else 'port'}, one at a time"
+        fix = run("deploy").which(
+            f"moves the members to the new peer {'scheme' if same_port else 'port'}, one at a time"
         )
-        if member.learner:
-            advice += f", but run `promote --name {node.name}` first"
-        return advice
-    promote_first = f"`promote --name {node.name}`, then " if member.learner else ""
-    return f"run {promote_first}`readdress` to move the members to their addresses in the inventory"
+    return run("promote", name=node.name).then(fix) if member.learner else fix
 
 
-def advise_name(cluster: ClusterSpec, node: str, name: str) -> str:
+def advise_name(cluster: ClusterSpec, node: str, name: str) -> Fix:
     """Advise what to do when a node's host runs a member of another name. A member cannot be renamed."""
     from ...desired.inventory import editing  # noqa: PLC0415 (showing a report loads no parser)
 
     where = f"{editing.line_of(cluster.source, node)}, `{name}` instead of `{node}`"
     if name in [other.name for other in cluster.nodes]:
-        return (
-            f"if names were swapped in the inventory, put the old ones back ({where}). If the host has a copy of "
-            "that member's disk, remove the host from the inventory by hand"
+        return steps(
+            f"if names were swapped in the inventory, put the old ones back ({where})",
+            "if the host has a copy of that member's disk, remove the host from the inventory by hand",
         )
-    return f"if the node was renamed in the inventory, put the old name back ({where})"
+    return by_hand(f"if the node was renamed in the inventory, put the old name back ({where})")

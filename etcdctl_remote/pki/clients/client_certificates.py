@@ -7,6 +7,8 @@ from dataclasses import replace
 from datetime import datetime
 
 from ...desired.inventory.model import ClientSpec, ClusterSpec
+from ...values.finding import Finding
+from ...values.fix import run
 from ..csr import new_credential
 from ..generation import Authorities, Due, Generation, State
 from ..inspect import read_leaf
@@ -104,13 +106,12 @@ def departed(
     ]
 
 
-def departure_notes(entries: Iterable[Issued]) -> Iterator[str]:
+def departure_notes(entries: Iterable[Issued]) -> Iterator[Finding]:
     """Report each client among the `departed` certificates."""
     for name, entry in {entry.name: entry for entry in entries}.items():
-        yield (
-            f"the client {name} is no longer in the inventory, but its certificate "
-            f"is valid until {entry.leaf.not_after:%Y-%m-%d}: run `certs.revoke --name {name}`"
-        )
+        end = entry.leaf.not_after
+        problem = f"the client {name} is no longer in the inventory, but its certificate is valid until {end:%Y-%m-%d}"
+        yield Finding("keys-still-work", problem, run("certs.revoke", name=name))
 
 
 def _application(cluster: ClusterSpec, client: ClientSpec) -> Application:

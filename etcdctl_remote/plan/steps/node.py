@@ -94,7 +94,7 @@ def write_units(host: Host, specs: Sequence[FileSpec], by: Command) -> None:
     try:
         files.write(host, files=specs, by=by)
     except CommandFailed as error:
-        hint = with_edit_as_suspect(units.FIX) if error.exit_status == units.BAD_UNIT else error.hint
+        hint = str(with_edit_as_suspect(units.FIX)) if error.exit_status == units.BAD_UNIT else error.hint
         raise error.with_hint(hint) from error
 
 

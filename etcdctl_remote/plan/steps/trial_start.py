@@ -176,4 +176,4 @@ def _flag_names(flags: Iterable[str]) -> set[str]:
 
 def _fix(node: str, lines: Iterable[str]) -> str:
     failure = find_failure(node, [json.dumps({"MESSAGE": line}) for line in lines])  # as journald gives them
-    return failure.fix if failure else ""
+    return str(failure.fix) if failure else ""

@@ -102,7 +102,7 @@ def _run(
             yield ClusterIdPart()
         yield PatroniPart(session, revives=is_rebuild or policy.task == "start")
         if policy.ends_rebuild:
-            catching_up = advise_catching_up(session) if unfinished and not policy.clients else ""
+            catching_up = str(advise_catching_up(session)) if unfinished and not policy.clients else ""
             yield ClosingPart(session, unfinished, with_work_left, catching_up)
         if policy.changes_members:
             from ...features.members.ending import MemberNotesPart

@@ -12,7 +12,7 @@ from etcdctl_remote.engine.preflight import checks
 from etcdctl_remote.features.lab import nodes as labs
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import each
-from etcdctl_remote.observed.host.findings import Finding, Grade
+from etcdctl_remote.observed.host.findings import CheckResult, Grade
 from tests.cluster.connections import connect_to_lab
 from tests.cluster.latency import delay_round_trips
 from tests.cluster.sandbox_cases import SANDBOX_CASES
@@ -26,7 +26,7 @@ systemd-run -q --wait "$@" >/dev/null 2>&1 && echo yes || echo no"""
 
 def problems(
     lab: labs.Lab, changed_cluster: ClusterSpec | None = None, *, network: bool = False
-) -> list[Finding]:
+) -> list[CheckResult]:
     """Return the preflight's warnings and failures."""
     with connect_to_lab(lab) as (cluster, generation, fleet):
         findings = checks.run(changed_cluster or cluster, generation, fleet, checks.Scope(network=network))

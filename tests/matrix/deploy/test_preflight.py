@@ -19,7 +19,7 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.features.lab import nodes as labs
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.observed.connectivity import connections
-from etcdctl_remote.observed.host.findings import Finding, Grade
+from etcdctl_remote.observed.host.findings import CheckResult, Grade
 from etcdctl_remote.pki.store import Store
 from tests import exit_codes
 from tests.cluster import saved_cluster
@@ -34,13 +34,13 @@ LIST_FILES = """find /etc /home /root /opt /usr/local /var/lib /var/tmp /tmp /sr
     ! -path '/home/ops/.cache*' -type f -printf '%p %s %T@\\n' | sort"""
 
 
-def run_checks(lab: labs.Lab) -> tuple[Finding, ...]:
+def run_checks(lab: labs.Lab) -> tuple[CheckResult, ...]:
     """Run the checks that can block a deploy."""
     with connect_to_lab(lab) as (cluster, generation, fleet):
         return checks.run(cluster, generation, fleet)
 
 
-def problems(lab: labs.Lab) -> list[Finding]:
+def problems(lab: labs.Lab) -> list[CheckResult]:
     """Return the warnings and failures."""
     return [finding for finding in run_checks(lab) if finding.result is not Grade.PASS]
 

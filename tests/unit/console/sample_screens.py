@@ -52,9 +52,8 @@ from etcdctl_remote.features.upkeep import views as alarms
 from etcdctl_remote.features.upkeep.alarms import Alarms
 from etcdctl_remote.observed.certificates.report_model import CertReport, Flaw, Row, Validity
 from etcdctl_remote.observed.data.copies import CopyKind, DataCopy, rank
-from etcdctl_remote.observed.diagnosis.finding import Layer, seen_findings
 from etcdctl_remote.observed.health import EndpointHealth, HealthReport, MemberView, StatusRow
-from etcdctl_remote.observed.host.findings import Finding, Grade
+from etcdctl_remote.observed.host.findings import CheckResult, Grade
 from etcdctl_remote.observed.member.alarms import Alarm
 from etcdctl_remote.observed.member.member_state import Endpoint
 from etcdctl_remote.observed.state import ClusterState
@@ -65,6 +64,7 @@ from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from etcdctl_remote.remote.runners import KUBEADM_MANIFEST, StaticPod
 from etcdctl_remote.values.codes import Coded
+from etcdctl_remote.values.finding import Layer
 from tests.unit.features.adoption.installations import installation
 from tests.unit.features.backups.stored.manifests import NOW, manifest
 from tests.unit.observed.certificates.certificate_states import generation
@@ -235,7 +235,7 @@ def _members(sample):
 
 
 def _checks(sample):
-    findings = [Finding(node, "peer ports", Grade.FAIL, sample.error) for node in sample.nodes]
+    findings = [CheckResult(node, "peer ports", Grade.FAIL, sample.error) for node in sample.nodes]
     yield "check, list", reports.findings_table(findings), sample.nodes
     yield "check, grid", reports.findings_grid(findings), ["peer ports"]
 

@@ -20,7 +20,7 @@ from etcdctl_remote.console.terminal.style import ansi, plain
 from etcdctl_remote.console.terminal.tables import Table
 from etcdctl_remote.features.status.views.logs import LogLine, ReadableLog
 from etcdctl_remote.features.status.views.reports import findings_grid
-from etcdctl_remote.observed.host.findings import Finding, Grade
+from etcdctl_remote.observed.host.findings import CheckResult, Grade
 from etcdctl_remote.observed.member.log_entry import LogEntry
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd
@@ -106,7 +106,7 @@ def test_notes_come_last_on_a_terminal_and_first_in_a_pipe():
 
 def test_checks_are_a_grid_and_each_finding_is_shown_once():
     findings = [
-        Finding(node, check, grade, message)
+        CheckResult(node, check, grade, message)
         for node in ("n1", "n2")
         for check, grade, message in (("ports", Grade.PASS, "free"), ("swap", Grade.WARN, "turn it off"))
     ]

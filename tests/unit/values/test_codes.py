@@ -151,7 +151,7 @@ def test_the_manual_explains_each_code_of_allow() -> None:
 
 
 def test_the_names_of_checks_are_unchanged() -> None:
-    assert {*arguments("Finding", position=1), *arguments("finding", position=0)} == split_codes(CHECKS)
+    assert {*arguments("CheckResult", position=1), *arguments("finding", position=0)} == split_codes(CHECKS)
 
 
 def test_the_verdicts_on_certificates_are_unchanged() -> None:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import PurePosixPath
 
 from ....observed.host.addresses import Addresses, HostNetwork
 from ....observed.host.owners_files import UNREACHABLE, Reader
-from ....remote.runners import ContainerUnit, MissingRunner, Runner
+from ....remote.runners import ContainerUnit, MissingRunner, Runner, StaticPod
 from . import config
 from .platforms import KnownPlatform
 
@@ -133,6 +133,13 @@ class FoundEtcd:
         if self.config_file:
             return f"{self.config_file} (with a config file, etcd ignores its flags and its environment)"
         return self.environment_files.get(flag) or str(self.runner)
+
+    def files_of(self, flag: str) -> Sequence[str]:
+        """Name the files in which a setting may stand. An unset one belongs beside `name`."""
+        placed_like = flag if flag in (*self.flags, *self.variables) else "name"
+        if file := self.config_file or self.environment_files.get(placed_like):
+            return (file,)
+        return (self.runner.manifest,) if isinstance(self.runner, StaticPod) else self.unit_files
 
     def place_of(self, flag: str) -> str:
         """Name a setting and its file, such as `ETCD_NAME in /etc/default/etcd`. An unset one belongs beside `name`."""

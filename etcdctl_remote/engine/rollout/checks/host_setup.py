@@ -17,6 +17,8 @@ from ....observed.diagnosis.start_obstacles import describe_masked, missing_acco
 from ....observed.host.unit_state import ClearedKey
 from ....observed.state import ClusterState, Data, HostState
 from ....values.codes import reports
+from ....values.finding import Finding, Trait, sentences
+from ....values.fix import by_hand
 from ...session.ownership import may_change
 from ..desired_state import DesiredState
 
@@ -89,18 +91,16 @@ def digest_cleared(desired: DesiredState, state: ClusterState) -> dict[str, str]
 
 def guard_cleared(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Return `unguarded_starts`, with the signature that all checks in `SETUP` have."""
-    return unguarded_starts(state)
+    return sentences(unguarded_starts(state))
 
 
-def unguarded_starts(state: ClusterState) -> dict[str, str]:
+def unguarded_starts(state: ClusterState) -> dict[str, Finding]:
     """Find the drop-ins that would let a member start without its data."""
     reasons = {}
     for name, host in state.hosts.items():
         if cleared := [line for line in host.cleared_keys if _checks_marker(line.key, host)]:
-            reasons[name] = (
-                "a drop-in disables the check that keeps a member from starting without its data: "
-                f"{_advise_removal(cleared)}"
-            )
+            problem = "a drop-in disables the check that keeps a member from starting without its data"
+            reasons[name] = Finding("start-unguarded", problem, by_hand(_advise_removal(cleared)))
     return reasons
 
 
@@ -133,7 +133,7 @@ def overridden(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Find settings outside our unit. They outlast a deploy, and would change the member at its next start."""
     reasons = {}
     for name, host in state.hosts.items():
-        lasting = [str(override) for override in host.overrides if not override.fixed_by_deploy]
+        lasting = [str(override) for override in host.overrides if not override.has(Trait.MENDED_BY_DEPLOY)]
         if lasting:
             reasons[name] = "; ".join(lasting)
     return reasons

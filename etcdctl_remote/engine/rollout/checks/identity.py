@@ -19,6 +19,7 @@ from ....observed.host.disk import hidden_data
 from ....observed.member.matching import member_at_url, member_of
 from ....observed.state import ClusterState, Data, HostState
 from ....values.codes import Coded, reports
+from ....values.finding import sentences
 from ...session import ownership
 from ..desired_state import DesiredState
 from ..membership import lost_data
@@ -137,12 +138,12 @@ def _describe_foreign_data(desired: DesiredState, state: ClusterState, name: str
 
 @reports("wrong-data")
 def other_members_data(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    return {name: describe_other_data(state, host) for name, host in state.hosts.items()}
+    return sentences({name: describe_other_data(state, host) for name, host in state.hosts.items()})
 
 
 @reports("several-clusters")
 def two_clusters(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    return advise_other_clusters(state)
+    return sentences(advise_other_clusters(state))
 
 
 @reports("wrong-data")
@@ -179,20 +180,20 @@ def _former_id(cluster: ClusterSpec, state: ClusterState, name: str) -> int | No
 def wiped_members(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Find members that lost their data or log. A reinstalled host has no marker, so the member list counts too."""
     paths = desired.cluster.paths
-    reasons = {}
+    reasons: dict[str, str] = {}
     for name, host in state.hosts.items():
         lost = [(paths.data, host.data)] if host.data is not Data.MEMBER else []
         if paths.wal and host.wal is not Data.MEMBER:
             lost.append((paths.wal, host.wal))
         member_id = _former_id(desired.cluster, state, name)
         if lost and data_loss.runs_without_data(desired.cluster, host):
-            reasons[name] = data_loss.runs_without_data_advice(desired.cluster, state, host)
-        elif lost and (fix := hidden_data(host)):  # such as on a disk that is not mounted
-            reasons[name] = f"was a member, but {fix}"
+            reasons[name] = data_loss.runs_without_data_advice(desired.cluster, state, host).sentence
+        elif lost and (hidden := hidden_data(host)):  # such as on a disk that is not mounted
+            reasons[name] = f"was a member, but {hidden}"
         elif lost and member_id is not None:
             contents = " and ".join(describe_contents(path, data, host.moved_aside) for path, data in lost)
             fix = data_loss.advise_replacement(desired.cluster, state, name)
             if state.uncertain:  # some members may have a quorum that we cannot see
-                fix = f"replace it with {command_for_lost_data(host)}"
-            reasons[name] = f"was member {member_id:x}, but {contents}. {data_loss.NEVER_START} {fix}"
+                fix = command_for_lost_data(host)
+            reasons[name] = f"was member {member_id:x}, but {contents}; {data_loss.never_start(fix)}"
     return reasons

@@ -20,9 +20,9 @@ def refuse_unlinked_log(plan: Plan, state: ClusterState) -> None:
     """Refuse to move or delete data if the symlink to its WAL directory, made by `adopt`, is gone: the WAL would stay."""
     moving = {step.host for step in plan.steps if isinstance(step, DeleteData | MoveAside | SwapData)}
     unlinked = {
-        name: hidden_data(host)  # the advice on how to put the link back
+        name: hidden  # the advice on how to put the link back
         for name, host in state.hosts.items()
-        if name in moving and host.installed and host.unlinked_log
+        if name in moving and host.unlinked_log and host.installed and (hidden := hidden_data(host))
     }
     if unlinked:
         message = Coded("needs-repair", f"the log of {', '.join(unlinked)} would be left behind")

@@ -16,6 +16,7 @@ from ....observed.member.matching import (
 from ....observed.member.member_state import Member
 from ....observed.state import ClusterState, Data, HostState
 from ....values.codes import reports
+from ....values.finding import Finding
 from .. import pending_change
 from ..desired_state import DesiredState
 
@@ -24,7 +25,9 @@ from ..desired_state import DesiredState
 def interrupted_changes(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Name the unfinished removal or replacement that explains why a node differs from the member list."""
     pending = pending_change.advice(desired.cluster, state)
-    return {name: line for name, line in pending.items() if name in undeployable(desired, state)}
+    return {
+        name: finding.sentence for name, finding in pending.items() if name in undeployable(desired, state)
+    }
 
 
 @reports("members-differ")
@@ -86,16 +89,18 @@ def refuse_misplaced(cluster: ClusterSpec, state: ClusterState) -> None:
         advice = [advise_peer_url(cluster, cluster.node(name), member) for name, member in misplaced.items()]
         raise Refused(
             f"the inventory has a new address for {', '.join(misplaced)}; nothing was changed",
-            "; ".join(dict.fromkeys(advice)),
+            "; ".join(dict.fromkeys(map(str, advice))),
             {name: f"is still at {' '.join(member.peer_urls)}" for name, member in misplaced.items()},
         )
 
 
-def misnamed_nodes(cluster: ClusterSpec, state: ClusterState) -> dict[str, str]:
+def misnamed_nodes(cluster: ClusterSpec, state: ClusterState) -> dict[str, Finding]:
     """Find the nodes whose hosts run a member of this cluster with another name."""
     markers = {name: host.marker for name, host in state.hosts.items() if host.marker}
     return {
-        name: f"is member {marker.name}, not {name}: {advise_name(cluster, name, marker.name)}"
+        name: Finding(
+            "wrong-name", f"is member {marker.name}, not {name}", advise_name(cluster, name, marker.name)
+        )
         for name, marker in markers.items()
         if marker.cluster == cluster.name and marker.name not in ("", name)
     }

@@ -38,7 +38,7 @@ def stop_by_hand(desired: DesiredState, state: ClusterState, names: Collection[s
 
 
 def _why_unhealthy(desired: DesiredState, state: ClusterState, name: str) -> str:
-    return describe_cause(desired.cluster, state, name) or conditions.why_unhealthy(state, name)
+    return str(describe_cause(desired.cluster, state, name) or "") or conditions.why_unhealthy(state, name)
 
 
 def lost_quorum(desired: DesiredState, state: ClusterState) -> Refused:
@@ -60,7 +60,7 @@ def lost_quorum(desired: DesiredState, state: ClusterState) -> Refused:
     if majority_readdressed(desired.cluster, state):  # the addresses of too many members have changed
         return Refused(message, advise_start(desired.cluster, state), reasons)
     majority_has_data = len(with_data(state)) >= quorum(state.voter_count(len(desired.cluster.nodes)))
-    hint = "run `start`" if majority_has_data else advise_recovery(state)
+    hint = "run `start`" if majority_has_data else str(advise_recovery(state))
     needs_install = any(host.data is Data.MEMBER and host.installed is None for host in state.hosts.values())
     if majority_has_data and needs_install:  # `start` cannot help a host that has data but no unit
         names = sorted(name for name, host in state.hosts.items() if host.data is not Data.MEMBER)

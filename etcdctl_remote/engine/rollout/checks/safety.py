@@ -11,7 +11,7 @@ from ....observed.data.directory import describe_contents
 from ....observed.diagnosis.data_loss import data_paths
 from ....observed.diagnosis.other_clusters import describe_cloned_host
 from ....observed.state import ClusterState, Data
-from ....values.codes import Coded, with_code_of
+from ....values.codes import with_code_of
 from .. import lost_certificates
 from ..desired_state import DesiredState
 from ..restore_state import read_note, refuse_unfinished
@@ -136,8 +136,10 @@ def _refuse_failing(
     if reasons:
         hosts: dict[str, str] = {}
         for host, lines in sorted(reasons.items()):
-            clone = Coded("cloned-host", describe_cloned_host(state, host))  # empty unless it is one
-            hosts[host] = clone or with_code_of(lines[0], "; ".join(lines))  # the first reason's JSON code
+            clone = describe_cloned_host(state, host)
+            hosts[host] = (
+                clone.sentence if clone else with_code_of(lines[0], "; ".join(lines))
+            )  # the first one's code
         raise mark_unchanged(Refused(message, "follow the advice for each host", hosts))
 
 
@@ -145,7 +147,7 @@ def refuse_unreachable(state: ClusterState) -> None:
     """Stop if a host has become unreachable since we connected: its state is unknown."""
     if state.unreachable:
         lost = dict(sorted(state.unreachable.items()))
-        fixes = "; ".join(dict.fromkeys(state.hints.values())) or "run the task again"
+        fixes = "; ".join(dict.fromkeys(hint.advice for hint in state.hints.values())) or "run the task again"
         raise mark_unchanged(Unreachable("not every host could be checked", fixes, lost))
 
 

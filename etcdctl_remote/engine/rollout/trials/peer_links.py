@@ -19,6 +19,7 @@ from ....plan.quorum_gate import Act
 from ....plan.step import Plan
 from ....plan.steps.membership import MoveMember
 from ....plan.steps.node import WriteFiles
+from ....values.finding import Trait
 from ...session.session import Session
 
 _HINT = "fix the problem shown for each host, then run the task again"
@@ -86,16 +87,18 @@ def broken_connections(
     network_causes = [
         cause
         for cause in test.causes
-        if not (cause.about_certificates or cause.needs_restart) and cause.victims & set(nodes)
+        if not cause.has(Trait.CERTIFICATES | Trait.NEEDS_RESTART) and cause.victims & set(nodes)
     ]
     certificate_causes = [
         cause
         for cause in test.causes
-        if tls and cause.about_certificates and not (cause.restart_may_help and cause.node in nodes)
+        if tls
+        and cause.has(Trait.CERTIFICATES)
+        and not (cause.has(Trait.MENDED_BY_RESTART) and cause.node in nodes)
     ]
     causes = [*network_causes, *certificate_causes]
-    for warning in test.advice([cause for cause in causes if not cause.basis.is_decisive]):
-        session.ui.warn(warning)
+    for warning in test.findings(cause for cause in causes if not cause.basis.is_decisive):
+        session.ui.warn(warning.sentence)
     reasons = test.by_node([cause for cause in causes if cause.basis.is_decisive])
     if tell and not reasons and test.evidence.members:
         session.ui.tell(test.summary)

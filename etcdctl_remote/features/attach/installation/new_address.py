@@ -19,7 +19,8 @@ from ....observed.member.member_state import Member
 from ....observed.state import ClusterState
 from ....remote.host import Host
 from ....remote.runners import KUBEADM_ETCD, Runner, StaticPod, Unit
-from ....values.codes import Coded
+from ....values.finding import Finding
+from ....values.fix import Fix, by_hand, on_host, run, see, steps, when
 from .connections import AttachedConnections
 from .member_update import update_command
 
@@ -70,11 +71,12 @@ class AddressCheck:
         files = self.certificates[name].attached_files if name in self.certificates else ()
         by_path = {file.path: file for file in files if file.missing_addresses}  # two roles may share a file
         for file in by_path.values():
-            flaw = wrong_names(name, file)
-            advice = Coded("wrong-certificate", f"{name}: {file.path}: {flaw.symptom}").with_fix(flaw.fix)
+            finding = (
+                wrong_names(name, file).finding(file.path, other_code="wrong-certificate").of(name, ": ")
+            )
             for_clients = file.path == etcd.flags.get("cert-file")
             yield AddressFault(
-                name, advice, failing_url=_client_url(etcd, file.missing_addresses) if for_clients else ""
+                finding, failing_url=_client_url(etcd, file.missing_addresses) if for_clients else ""
             )
 
     def _in_member_list(self, name: str, etcd: FoundEtcd, former: set[str]) -> Iterator[AddressFault]:
@@ -82,27 +84,31 @@ class AddressCheck:
         new_urls = etcd.addresses.urls(PEER_URLS)
         if not (member and new_urls and former & addresses_in(member.peer_urls)):
             return
-        message = (
-            f"{name}: the member list still has its peer URL {','.join(member.peer_urls)}, where no other member can "
-            f"reach it. etcd reads {PEER_URLS} only at its first start"
+        problem = f"the member list still has its peer URL {','.join(member.peer_urls)}, where no other member can reach it"
+        details = (f"etcd reads {PEER_URLS} only at its first start",)
+        yield AddressFault(
+            Finding("new-address", problem, self._advise_update(name, member, new_urls), details).of(
+                name, ": "
+            )
         )
-        fix = self._advise_update(name, member, new_urls)
-        yield AddressFault(name, Coded("new-address", f"{message}: {fix}"))
 
-    def _advise_update(self, name: str, member: Member, urls: list[str]) -> str:
+    def _advise_update(self, name: str, member: Member, urls: list[str]) -> Fix:
         if member.learner:  # an update would make it a voter, in older versions
-            return f"stop this learner, run `remove-node --name {name}`, and add it again"
+            return by_hand("stop this learner").then(run("remove-node", name=name)).also("add it again")
         if not self.state.serving:
-            return "the list can be changed only with a quorum. If the others cannot form one, run `recover`"
+            return when(
+                "if the others cannot form the quorum that a change of the list needs", run("recover")
+            )
         via = name if name in self.state.serving else min(self.state.serving)
-        return f"run `{update_command(self.hosts[via], self.connections, member.id, urls)}` on {via}"
+        return on_host(via, update_command(self.hosts[via], self.connections, member.id, urls))
 
     def _in_inventory(self, name: str, etcd: FoundEtcd, former: set[str]) -> Iterator[AddressFault]:
         old = self.cluster.node(name).advertised
         if old in former:
             new = min(etcd.addresses.in_settings(PEER_URLS), default="its new address")
-            message = f"{name}: {self.cluster.source.name} still has its former address {old}: replace it with {new}"
-            yield AddressFault(name, Coded("new-address", message), present_url=_client_url(etcd, [new]))
+            problem = f"{self.cluster.source.name} still has its former address {old}"
+            finding = Finding("new-address", problem, by_hand(f"replace it with {new}")).of(name, ": ")
+            yield AddressFault(finding, present_url=_client_url(etcd, [new]))
 
 
 def _is_silent(source: Host, address: str, port: int) -> bool:
@@ -122,12 +128,13 @@ def _fault_in_settings(host: Host, etcd: FoundEtcd, old: str) -> AddressFault:
         by_file.setdefault(files.get(flag, ""), []).append(flag)
     places = "; ".join(f"{', '.join(flags)} in {file or etcd.runner}" for file, flags in by_file.items())
     command = _replace_command(etcd, old, by_file)
-    fix = f"run `{command}` on {host.name}" if command else "correct these settings and restart etcd"
-    message = (
-        f"{host.name} does not have the address {old}, but etcd is set to it: {places}. Give the host that address "
-        f"back, or {fix}. Then `status` checks the certificates and the stored peer URL"
+    correction = on_host(host.name, command) if command else f"correct {places}, and restart etcd"
+    fix = steps(
+        by_hand("give the host that address back").or_else(correction),
+        when("afterwards", see("status").which("checks the certificates and the stored peer URL")),
     )
-    return AddressFault(host.name, Coded("new-address", message), failing_url=_client_url(etcd, [old]))
+    finding = Finding("new-address", f"does not have the address {old}, but etcd is set to it: {places}", fix)
+    return AddressFault(finding.of(host.name), failing_url=_client_url(etcd, [old]))
 
 
 def _files_of_settings(host: Host, etcd: FoundEtcd) -> dict[str, str]:

@@ -11,77 +11,77 @@ from datetime import UTC, datetime
 import yaml
 
 from ....engine.installation.discovery.found import FoundEtcd
-from ....observed.basis import Basis
 from ....observed.certificates.on_node import OwnersCertificate
-from ....observed.diagnosis.next_start import Obstacle
 from ....observed.diagnosis.overrides import FORBIDDEN_FLAGS
+from ....observed.diagnosis.start_obstacles import needs_repair
 from ....observed.host.owners_files import read_files
 from ....plan.steps.next_start import TryNextStart
 from ....remote.host import Host
+from ....values.finding import Finding
+from ....values.fix import by_hand, on_host, run, see, steps, when
 from .locate import Located
 
 _FORCE = "force-new-cluster"
 
 
-def overrides(etcd: FoundEtcd) -> Iterator[Obstacle]:
+def overrides(etcd: FoundEtcd) -> Iterator[Finding]:
     """Find what forbids the next start: a second way to start it, unknown settings, `force-new-cluster`, or other data."""
     yield from stray_manifests(etcd)
     for unit in etcd.rival_units:
-        yield Obstacle(
-            f"{unit} fails beside process {etcd.pid}, which {etcd.runner} has started on the same data",
-            f"decide which of them is to run the member. To keep this process, run `sudo systemctl disable --now {unit}` "
-            "on that host. Otherwise stop it for good, then run `start`",
-            Basis.CERTAIN,
+        fix = steps(
+            "decide which of them is to run the member",
+            when(
+                "to keep this process",
+                on_host("", f"sudo systemctl disable --now {unit}").remark("on that host"),
+            ),
+            by_hand("otherwise stop it for good").then(run("start")),
+        )
+        yield needs_repair(
+            f"{unit} fails beside process {etcd.pid}, which {etcd.runner} has started on the same data", fix
         )
     if etcd.why_settings_unknown:
-        yield Obstacle(
-            f"its settings are unknown, because {etcd.why_settings_unknown}",
-            "correct that, then run `start`",
-            Basis.CERTAIN,
-        )
+        fix = by_hand(f"correct {etcd.config_file or etcd.runner}").then(run("start"))
+        yield needs_repair(f"its settings are unknown, because {etcd.why_settings_unknown}", fix)
     changed = set(etcd.differs_from_unit if etcd.program else ())  # no `program`: a script starts etcd
     forced = etcd.flags.get(_FORCE) == "true"
     if _FORCE in changed and not etcd.config_file:
         forced = not forced  # the next start gets the opposite of what the running process has
     if forced:
-        yield Obstacle(
-            f"{etcd.source_of(_FORCE)} sets {_FORCE}, which {FORBIDDEN_FLAGS[_FORCE]}",
-            "remove it there",
-            Basis.CERTAIN,
-        )
-    fix = "put the old value back there"
+        problem = f"{etcd.source_of(_FORCE)} sets {_FORCE}, which {FORBIDDEN_FLAGS[_FORCE]}"
+        yield needs_repair(problem, by_hand("remove it there"))
+    fix = by_hand("put the old value back there")
     if etcd.missing_files:
-        fix += f", or put back the missing {' or '.join(etcd.missing_files)}"
+        fix = fix.or_else(f"put back the missing {' or '.join(etcd.missing_files)}")
     for flag in sorted(changed - {_FORCE}):
-        yield Obstacle(
-            f"{etcd.source_of(flag)} has another {flag} than the running etcd, which may start it with other data",
-            fix,
-            Basis.CERTAIN,
-        )
+        problem = f"{etcd.source_of(flag)} has another {flag} than the running etcd, which may start it with other data"
+        yield needs_repair(problem, fix)
 
 
-def stray_manifests(etcd: FoundEtcd) -> Iterator[Obstacle]:
+def stray_manifests(etcd: FoundEtcd) -> Iterator[Finding]:
     """Find the files that kubelet may take for the pod's manifest. Edits of that are then lost, and no stop holds."""
     manifest = etcd.runner.key
     for stray in etcd.stray_manifests:
         symptom = f"{stray.path} is a stray manifest, which kubelet may run instead of {manifest}"
         if stray.wins:
             symptom = f"kubelet runs the stray manifest {stray.path}, and ignores {manifest}"
-        fix = f"run `sudo mv -b {shlex.quote(stray.path)} /root/` on that host"
+        fix = on_host("", f"sudo mv -b {shlex.quote(stray.path)} /root/").remark("on that host")
         if stray.differences:
             symptom += f". They differ in {', '.join(stray.differences)}"
-            fix = f"check that {manifest} is right, then {fix}. That may restart the member, so mend one host at a time"
-        yield Obstacle(symptom, fix, Basis.CERTAIN)
+            fix = steps(
+                by_hand(f"check that {manifest} is right").then(fix),
+                "mend one host at a time, because that may restart the member",
+            )
+        yield needs_repair(symptom, fix)
 
 
-def bad_certificates(certificates: Iterable[OwnersCertificate]) -> Iterator[Obstacle]:
+def bad_certificates(certificates: Iterable[OwnersCertificate]) -> Iterator[Finding]:
     """Find certificates with which a member keeps its open connections, but would get no new ones."""
     now = datetime.now(UTC)
     used = (file for file in certificates if file.is_used)
     paths = {file.path for file in used if file.is_unreadable or (file.leaf and file.leaf.not_after < now)}
     if paths:
-        yield Obstacle(
-            f"expired or unreadable: {', '.join(sorted(paths))}", "`certs` says what to do", Basis.CERTAIN
+        yield needs_repair(
+            f"expired or unreadable: {', '.join(sorted(paths))}", see("certs").which("says what to do")
         )
 
 

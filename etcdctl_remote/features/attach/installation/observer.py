@@ -39,6 +39,8 @@ from ....observed.member.member_state import NO_LEADER, Served, Wire
 from ....observed.state import ClusterState, Data, HostState, clock
 from ....remote.host import Command, Host
 from ....remote.runners import StaticPod, Unit
+from ....values.finding import Finding
+from ....values.fix import by_hand
 from .certificates import MEMBER_FILES, read_certificates, read_other_clients, with_proven_files
 from .connections import AttachedConnections, AttachedMember, with_access
 from .first_identity import KeepsFirstIdentity, first_identity
@@ -130,9 +132,13 @@ class AttachedObserver(Observer):
         The error has to name the symptoms itself: while a restore is unfinished, `status` reports only that restore.
         """
         causes = {
-            name: host.failure.symptom for name, host in self.examine(state).hosts.items() if host.failure
+            name: host.failure.finding.description
+            for name, host in self.examine(state).hosts.items()
+            if host.failure
         }
-        causes |= {name: str(start) for name, host in state.hosts.items() if (start := unheard_start(host))}
+        causes |= {
+            name: start.sentence for name, host in state.hosts.items() if (start := unheard_start(host))
+        }
         return TimedOut(reason, "`status` says what to do, and `logs` shows etcd's last messages", causes)
 
     def certificates_of(self, host: Host) -> NodeCertificates:
@@ -341,6 +347,7 @@ def _setup(cluster: ClusterSpec, node: str, etcd: FoundEtcd) -> MemberSetup:
         node,
         etcd.flags,
         place=etcd.place_of,
+        files_of=etcd.files_of,
         addresses=names_in_inventory(cluster.node(node)).union(ips),
         runner=etcd.runner,
         reader=etcd.reader,
@@ -350,8 +357,10 @@ def _setup(cluster: ClusterSpec, node: str, etcd: FoundEtcd) -> MemberSetup:
     )
 
 
-def _advise(problem: Problem, state: ClusterState) -> str:
-    return problem.identity.advice(state) if isinstance(problem, KeepsFirstIdentity) else problem.hint
+def _advise(problem: Problem, state: ClusterState) -> Finding:
+    if isinstance(problem, KeepsFirstIdentity):
+        return problem.identity.finding(state)
+    return Finding(problem.code, problem.message, by_hand(problem.hint))
 
 
 def read_host(cluster: ClusterSpec, member: Located, host: Host) -> HostState:

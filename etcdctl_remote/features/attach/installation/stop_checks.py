@@ -47,7 +47,7 @@ def refuse_bad_certificates(observer: AttachedObserver) -> None:
     }
     for name, files in observer.certificates().items():
         for obstacle in bad_certificates(files.attached_files):
-            reasons[name] = obstacle.symptom
+            reasons[name] = obstacle.problem
     if reasons:
         message = "the members would not connect again after a stop"
         raise mark_unchanged(Refused(message, "`certs` says what to do", reasons))

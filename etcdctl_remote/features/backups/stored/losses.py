@@ -11,7 +11,8 @@ from datetime import datetime, timedelta
 from itertools import pairwise
 
 from ....desired.host.schedule import LOSS_DAYS, LOSS_MIN_KEYS
-from ....values.codes import Coded
+from ....values.finding import Finding
+from ....values.fix import run, steps, when
 from ....values.quantities import pluralize
 from .manifest import Manifest
 
@@ -53,9 +54,9 @@ def describe_fewer_keys(before: Manifest, after: Manifest) -> str:
     return f"{after.name} has {pluralize(keys_after, 'key')}, less than half of the {keys_before} in {before.name}"
 
 
-def advise_lost_keys(description: str) -> Coded:
-    fix = "To get the keys back, see `help recovery`. If they were deleted on purpose, run `backup --accept`"
-    return Coded("fewer-keys", description).with_fix(fix, ". ")
+def advise_lost_keys(description: str) -> Finding:
+    accept = when("if they were deleted on purpose", run("backup", accept=True))
+    return Finding("fewer-keys", description, steps("to get the keys back, see `help recovery`", accept))
 
 
 def _revision_fell(before: Manifest, after: Manifest) -> bool:

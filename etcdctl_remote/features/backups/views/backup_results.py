@@ -57,9 +57,9 @@ def saved_document(backup: SavedBackup) -> dict[str, object]:
         **manifest_document(backup.manifest),
         "stored": list(backup.stored_in),
         "new_folders": list(backup.created_folders),
-        "problems": list(backup.problems),
+        "problems": [problem.sentence for problem in backup.problems],
         "problem_codes": [problem.code for problem in backup.problems],
-        "warnings": list(backup.warnings),
+        "warnings": [warning.sentence for warning in backup.warnings],
         "warning_codes": [warning.code for warning in backup.warnings],
     }
 

@@ -5,27 +5,34 @@ from __future__ import annotations
 import posixpath
 
 from ....desired.host.unit_template import with_edit_as_suspect
-from ....observed.basis import Basis
-from ....observed.diagnosis.next_start import Obstacle
-from ....observed.diagnosis.remedies import Remedy, wording_on
+from ....observed.diagnosis.remedies import wording_on
 from ....observed.diagnosis.start_obstacles import fails_to_start
+from ....values.finding import Finding, Layer, consequences
+from ....values.fix import NO_FIX, by_hand
 from . import unit_options
-from .clues import concerned_options, is_deployed, is_ours, restricting_option
+from .clues import concerned_options, describe_place, is_deployed, is_ours, restricting_option
 from .gather import HostEvidence
 from .unit_options import UnitOption
 
+_SYMPTOMS = ("unhealthy", "needs-repair", "never-started", "told-to-stop", "no-cause-found")
+"""The codes of what only follows if systemd cannot run a node's etcd."""
 _NEVER_READY = ("forking", "dbus", "oneshot")
 """The service types with which systemd waits for something that etcd never does."""
 
 
-def cause_in(member: HostEvidence) -> Obstacle | None:
+def cause_in(member: HostEvidence) -> Finding | None:
     rules = (_systemd_cannot_run_etcd, _wrong_type, _closed_path, _own_network)
     cause = next(filter(None, (rule(member) for rule in rules)), None)
     if cause is None:
         return None
     symptom, fix = cause
-    then = wording_on(member.observed).say(Remedy.AFTER_EDIT, member.node)
-    return Obstacle(symptom, f"{fix}, then {then}", Basis.SEEN)
+    then_start = by_hand(fix).then(wording_on(member.observed).start_edited(member.node)) if fix else NO_FIX
+    if member.log.could_not_run and is_deployed(member):
+        then_start = with_edit_as_suspect(then_start)
+    explains = consequences([member.node], *_SYMPTOMS)
+    return Finding("unhealthy", symptom, then_start, layer=Layer.SYSTEMD, explains=explains).of(
+        member.node, ": "
+    )
 
 
 def doubts_account(member: HostEvidence) -> bool:
@@ -40,12 +47,12 @@ def _systemd_cannot_run_etcd(member: HostEvidence) -> tuple[str, str] | None:
     if not member.log.could_not_run:
         return None
     options = concerned_options(member)
-    fix = "mend what systemd names"
-    if 0 < len(options) <= 2 and not any(is_ours(member, option) for option in options):
-        fix += f", or correct {' or '.join(f'{option.name} in {option.place}' for option in options)}"
+    fix = ""
     if member.unit.get("NeedDaemonReload") == "yes":
-        fix = "check that the last edit of the unit mends what systemd names"
-    return "systemd cannot run etcd", with_edit_as_suspect(fix) if is_deployed(member) else fix
+        fix = "check the last edit of the unit, which systemd has not loaded"
+    elif 0 < len(options) <= 2:
+        fix = f"correct {' or '.join(describe_place(member, option) for option in options)}"
+    return "systemd cannot run etcd", fix
 
 
 def _wrong_type(member: HostEvidence) -> tuple[str, str] | None:
@@ -73,7 +80,7 @@ def _closed_path(member: HostEvidence) -> tuple[str, str] | None:
         if option:
             return _describe_restriction(member, logged.path, option)
         if logged.is_closed and "permission denied" in " ".join(member.log.etcd):
-            return f"etcd's user cannot enter {logged.entry}", "give that user access to this folder"
+            return f"etcd's user cannot enter {logged.entry}", f"give that user access to {logged.entry}"
     return None
 
 
@@ -84,7 +91,7 @@ def _describe_restriction(member: HostEvidence, path: str, option: UnitOption) -
     if option.name not in ("ProtectSystem", "ReadOnlyPaths"):
         return f"systemd hides {place} from etcd", f"correct {option.name} in {option.place}"
     folder = data if is_in_data else posixpath.dirname(path)
-    fix = f"add ReadWritePaths={folder} to {option.file}"
+    fix = f"add ReadWritePaths={folder} to {option.file}, or remove {option.name}"
     if folder in unit_options.paths_of(option):
         fix = f"take {folder} out of {option.name} in {option.place}"
     return f"systemd makes {place} read-only for etcd", fix

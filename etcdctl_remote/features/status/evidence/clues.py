@@ -7,9 +7,10 @@ from collections.abc import Iterable, Iterator, Sequence
 from ....desired.host import sandbox
 from ....desired.layout import Layout
 from ....observed.connectivity import differences
-from ....observed.diagnosis.finding import Clue
+from ....observed.connectivity.setup import MemberSetup
 from ....observed.diagnosis.start_obstacles import fails_to_start
 from ....observed.state import Data
+from ....values.finding import Clue
 from ....values.quantities import join_words
 from . import unit_options
 from .gather import HostEvidence, NamedPath
@@ -25,15 +26,16 @@ _DENIED = "permission denied"
 
 def clues(member: HostEvidence, working: Sequence[HostEvidence]) -> tuple[Clue, ...]:
     """List the evidence on a failing member. An option is *odd* if all `working` members agree on it, and this one not."""
-    odd_names = list(unit_options.differing_names(member.options, [each.options for each in working]))
-    if is_deployed(member):
-        everyone = (member, *working)
-        odd_names = [name for name in odd_names if not _is_only_in_our_units(name, everyone)]
+    odd_names = odd_options(member, working)
     odd = [option for option in member.options if option.name in odd_names]
     notable = [each for each in _notable_options(member, compared=bool(working)) if each not in odd]
     differing = (
         *(_describe_option(member, working, name) for name in odd_names),
-        *_settings(member, working),
+        *(
+            differences.describe(member.setup, _setups(working), [flag])
+            for flag in odd_flags(member, working)
+            if member.setup
+        ),
     )
     changed = [f"{', '.join(member.changed)}, since its last good start"] if member.changed else []
     return (
@@ -44,6 +46,25 @@ def clues(member: HostEvidence, working: Sequence[HostEvidence]) -> tuple[Clue, 
         *_first_clues("differs", differing),
         *_first_clues("changed", changed),
     )
+
+
+def odd_options(member: HostEvidence, working: Sequence[HostEvidence]) -> list[str]:
+    names = unit_options.differing_names(member.options, [each.options for each in working])
+    return [
+        name
+        for name in names
+        if not (is_deployed(member) and _is_only_in_our_units(name, (member, *working)))
+    ]
+
+
+def odd_flags(member: HostEvidence, working: Sequence[HostEvidence]) -> list[str]:
+    flags = differences.odd_flags(member.setup, _setups(working)) if member.setup else []
+    is_past_first_start = member.observed.data is Data.MEMBER or is_deployed(member)
+    return [flag for flag in flags if not (is_past_first_start and flag in _ONLY_AT_FIRST_START)]
+
+
+def _setups(members: Iterable[HostEvidence]) -> list[MemberSetup]:
+    return [member.setup for member in members if member.setup]
 
 
 def _first_clues(label: str, texts: Iterable[str]) -> list[Clue]:
@@ -121,6 +142,13 @@ def is_ours(member: HostEvidence, option: UnitOption) -> bool:
     return option.file == Layout.UNIT and is_deployed(member)
 
 
+def describe_place(member: HostEvidence, option: UnitOption) -> str:
+    """Say where an option is changed. `deploy` writes our own unit anew, which undoes an edit by hand."""
+    if is_ours(member, option):
+        return f"{option.name} under `service` in the inventory, if it is set there"
+    return f"{option.name} in {option.place}"
+
+
 def _is_only_in_our_units(name: str, members: Iterable[HostEvidence]) -> bool:
     """Whether only `deploy` has set this option, to guard the first start. Members that joined later lack it."""
     lines = ((member, option) for member in members for option in member.options if option.name == name)
@@ -137,14 +165,3 @@ def _describe_option(member: HostEvidence, working: Sequence[HostEvidence], name
         there = f"{' '.join(only_there)} on {others}" if only_there else f"not on {others}"
         return f"{join_words(map(str, added))}   ({added[0].place}; {there})"
     return f"no {name}={' '.join(only_there)}   (set on {others})"
-
-
-def _settings(member: HostEvidence, working: Sequence[HostEvidence]) -> Iterator[str]:
-    setup = member.setup
-    others = [other.setup for other in working if other.setup]
-    if setup is None:
-        return
-    is_past_first_start = member.observed.data is Data.MEMBER or is_deployed(member)
-    for flag in differences.odd_flags(setup, others):
-        if not (is_past_first_start and flag in _ONLY_AT_FIRST_START):
-            yield differences.describe(setup, others, [flag])

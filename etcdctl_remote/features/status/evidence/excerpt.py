@@ -16,10 +16,18 @@ from ....observed.diagnosis.journal_lines import (
     last_starts,
     systemd_lines,
 )
-from ....observed.diagnosis.log_reader import NORMAL_STOP_ERRORS, SHOWN, frequent_complaints, without_numbers
+from ....observed.diagnosis.log_reader import (
+    CRASH,
+    NORMAL_STOP_ERRORS,
+    SHOWN,
+    frequent_complaints,
+    without_numbers,
+)
 from ....observed.diagnosis.start_obstacles import fails_to_start
 from ....observed.state import HostState
 
+_TRACE = re.compile(r"\s|goroutine |created by |-----|\w+ +0x[0-9a-f]+$|[\w./*()\[\]-]+\(.*\)$")
+"""The lines of Go's stack traces and registers."""
 _START_WARNINGS = re.compile(
     "on single port|not cryptographically signed|check file permission|[Dd]eprecated"
 )
@@ -61,13 +69,19 @@ def _words_of_etcd(start: Sequence[Line], decisive: list[str], host: HostState) 
     if fatal := [line for line in own if line.level in FATAL]:
         earlier = [] if is_understood else _first_error(own)
         return [*earlier, *(decisive or [format_line(fatal[-1])])]
+    if crash := next((line for line in own if not line.level and CRASH.match(line.text)), None):
+        return [format_line(crash)]
     complaints = frequent_complaints(own, start[-1].at if has_ended(start) else host.clock)
     frequent = [each for each in complaints if not _START_WARNINGS.search(each.text)][:SHOWN]
     already_shown = {without_numbers(each.text) for each in frequent}
     messages = [text for text in decisive[-1:] if without_numbers(text) not in already_shown]
     messages += (str(each) if each.count > 1 else each.text for each in frequent)
-    unstructured = [format_line(line) for line in own if not line.level] if has_ended(start) else []
-    return messages[:SHOWN] or unstructured[-1:]
+    return messages[:SHOWN] or (_last_words(own) if has_ended(start) else [])
+
+
+def _last_words(lines: Sequence[Line]) -> list[str]:
+    """Select the last plain line that is no part of a stack or of the registers."""
+    return [format_line(line) for line in lines if not (line.level or _TRACE.match(line.text))][-1:]
 
 
 def _first_error(lines: Sequence[Line]) -> list[str]:

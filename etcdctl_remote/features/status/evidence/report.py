@@ -8,14 +8,15 @@ from dataclasses import dataclass, field, replace
 from ....desired.inventory.abilities import is_managed
 from ....engine.session.session import Session
 from ....observed.diagnosis.data_loss import describe_damage
-from ....observed.diagnosis.finding import Clue, Layer, StatusFinding
-from ....observed.diagnosis.start_obstacles import obstacles
+from ....observed.diagnosis.start_obstacles import fails_to_start, obstacles
 from ....observed.state import ClusterState, HostState
-from ....values.codes import Coded
+from ....values.finding import Clue, Finding, Layer
+from ....values.fix import NO_FIX, Fix
 from . import gather
 from .causes import cause_in, doubts_account
 from .clues import clues
 from .gather import HostEvidence
+from .undo import advise_undoing
 
 
 @dataclass(frozen=True)
@@ -23,10 +24,12 @@ class StatusEvidence:
     """What was seen on the hosts of the members that do not serve, or miss a peer."""
 
     clues: Mapping[str, tuple[Clue, ...]] = field(default_factory=dict)
-    causes: tuple[StatusFinding, ...] = ()
+    causes: tuple[Finding, ...] = ()
     not_serving: Collection[str] = ()
+    undoing: Mapping[str, Fix] = field(default_factory=dict)
+    """By node, the fix if its start fails and no rule has one."""
 
-    def added_to(self, findings: Sequence[StatusFinding]) -> tuple[StatusFinding, ...]:
+    def added_to(self, findings: Sequence[Finding]) -> tuple[Finding, ...]:
         """Put each member's evidence into the first finding about it.
 
         A member that only waits for the others has no finding. The first one's evidence goes to the finding on why it waits.
@@ -40,15 +43,19 @@ class StatusEvidence:
             if not nodes and _keeps_others_waiting(finding):
                 nodes = [node for node in waiting if node in unused_clues]
             evidence = [unused_clues.pop(node) for node in nodes]
-            omits_node = nodes and not finding.advice.startswith((f"{nodes[0]} ", f"{nodes[0]}:"))
-            where = (Clue("seen on", nodes[0]),) if omits_node else ()
-            completed.append(replace(finding, evidence=(*where, *evidence[0])) if nodes else finding)
+            completed.append(self._completed(finding, nodes[0], evidence[0]) if nodes else finding)
         return tuple(completed)
 
+    def _completed(self, finding: Finding, node: str, evidence: Sequence[Clue]) -> Finding:
+        if finding.nodes != (node,):
+            return replace(finding, evidence=(Clue("seen on", node), *evidence))
+        undoing = self.undoing.get(node, NO_FIX) if finding.code == "unhealthy" else NO_FIX
+        return replace(finding, evidence=tuple(evidence), fix=finding.fix or undoing)
 
-def _keeps_others_waiting(finding: StatusFinding) -> bool:
-    is_lost_quorum = finding.layer == Layer.MEMBER and finding.advice.code == "no-quorum"
-    return finding.layer is Layer.CONNECTION or is_lost_quorum
+
+def _keeps_others_waiting(finding: Finding) -> bool:
+    is_lost_quorum = finding.layer == Layer.MEMBER and finding.code == "no-quorum"
+    return finding.layer in (Layer.IDENTITY, Layer.CONNECTION) or is_lost_quorum
 
 
 def read_evidence(session: Session, state: ClusterState, suspects: Collection[str]) -> StatusEvidence:
@@ -69,10 +76,15 @@ def read_evidence(session: Session, state: ClusterState, suspects: Collection[st
     working = [member for name, member in members.items() if name not in suspects]
     by_node = {name: clues(member, working) for name, member in members.items() if name in suspects}
     failing = [member for _, member in sorted(members.items()) if not member.observed.health.ok]
-    return StatusEvidence(by_node, tuple(_causes(session, failing)), [member.node for member in failing])
+    undoing = {
+        member.node: advise_undoing(member, working) for member in failing if fails_to_start(member.observed)
+    }
+    return StatusEvidence(
+        by_node, tuple(_causes(session, failing)), [member.node for member in failing], undoing
+    )
 
 
-def _causes(session: Session, members: Sequence[HostEvidence]) -> Iterator[StatusFinding]:
+def _causes(session: Session, members: Sequence[HostEvidence]) -> Iterator[Finding]:
     """Yield the causes in the evidence, except where another rule has better advice.
 
     Another rule has it if a setting or damaged data forbids the start, or if our own installation has a known fault.
@@ -84,5 +96,4 @@ def _causes(session: Session, members: Sequence[HostEvidence]) -> Iterator[Statu
         if host.overrides or describe_damage(host) or is_left_to_rule:  # overrides: unsafe settings
             continue
         if cause := cause_in(member):
-            advice = Coded("unhealthy", f"{member.node}: {cause.symptom}").with_fix(cause.fix)
-            yield StatusFinding(advice, Layer.SYSTEMD, cause.basis, (member.node,))
+            yield cause

@@ -39,6 +39,7 @@ _OPTIONS_BY_MESSAGE = {
     "Control process": "ExecStartP*",
     "environment files": "EnvironmentFile",
     "[Cc]ondition": "ExecCondition Condition*",
+    "Dependency failed": "Requi* BindsTo",
     "Assertion|asserts": "Assert*",
     "ExecStart=": "ExecStart",
     "timed out|'timeout'|'protocol'": "Type Timeout*Sec RuntimeMaxSec",

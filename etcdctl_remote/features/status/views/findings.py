@@ -10,9 +10,9 @@ from ....console.terminal.clean import one_line
 from ....console.terminal.commands import Commands
 from ....console.terminal.lines import cell_width, wrap_line
 from ....console.terminal.style import Paint
-from ....observed.diagnosis.finding import Clue, StatusFinding
-from ....observed.diagnosis.log_reader import QUOTATION
-from . import fix_steps
+from ....values.commands import TaskCall
+from ....values.finding import Clue, Finding
+from ....values.fix import Fix, FixStep
 
 TEXT_COLUMN = 16  # the column in which the texts of a block begin
 _DISTINCTIVE_LABELS = ("etcd says", "unit sets", "differs")
@@ -23,40 +23,60 @@ _DISTINCTIVE_LABELS = ("etcd says", "unit sets", "differs")
 class Block:
     """A finding on one or more hosts."""
 
-    finding: StatusFinding
+    finding: Finding
     nodes: tuple[str, ...]
-    problem: str
-    evidence: tuple[Clue, ...]
-    fixes: tuple[str, ...]
+    fixes: tuple[Fix, ...]
     """The fix of each node. There is only one if they are equal, that is, if the fix does not name its node."""
+
+    @property
+    def sentences(self) -> list[str]:
+        return [one_line(text) for text in (self.finding.problem, *self.finding.details)]
+
+    @property
+    def evidence(self) -> list[Clue]:
+        """The clues that the problem does not state. They repeat the finding's own lines of the log."""
+        clues = self.finding.evidence or (Clue("etcd says", line) for line in self.finding.log)
+        stated = self.finding.description
+        return [clue for clue in clues if clue.label != "differs" or clue.text not in stated]
 
 
 @dataclass(frozen=True)
 class Blocks:
-    """All findings. A command is spelled out only where it is first advised."""
+    """All findings. A task is spelled out only where it is first advised."""
 
     blocks: tuple[Block, ...]
     commands: Commands = field(default_factory=Commands)
     """Adds `-i` to the commands before their lines are wrapped."""
 
     def text(self, paint: Paint, width: int | None = None) -> str:
-        advised: set[str] = set()  # the commands shown so far
-        blocks = (self._with_inventory(block) for block in self.blocks)
-        return "\n".join(line for block in blocks for line in _lines(block, advised, paint, width))
+        advised: set[TaskCall] = set()
+        return "\n".join(line for block in self.blocks for line in self._lines(block, advised, paint, width))
 
-    def _with_inventory(self, block: Block) -> Block:
+    def _lines(self, block: Block, advised: set[TaskCall], paint: Paint, width: int | None) -> Iterator[str]:
         add_flag = self.commands.with_inventory
-        return replace(block, problem=add_flag(block.problem), fixes=tuple(map(add_flag, block.fixes)))
+        heading, *details = map(add_flag, block.sentences)
+        yield ""
+        yield from (paint(line, "yellow") for line in _wrap_outside_commands(f"→ {heading}", width, indent=2))
+        for detail in details:
+            yield from _wrap_outside_commands(f"  {detail}", width, indent=2)
+        unnamed = [
+            node for node in block.nodes if not _node_pattern([node]).search(block.finding.description)
+        ]
+        rows = [("same on", ", ".join(unnamed))] if unnamed and len(block.nodes) > 1 else []
+        rows += ((clue.label, clue.text) for clue in block.evidence)
+        rows += ((label, add_flag(one_line(text))) for label, text in _fix_rows(block.fixes, advised))
+        yield from labelled_lines(rows, paint, width)
 
 
-def blocks_of(findings: Iterable[StatusFinding]) -> Blocks:
+def blocks_of(findings: Iterable[Finding]) -> Blocks:
     """Make one block of the findings that differ only in their host, and in numbers such as its address."""
     merged: dict[tuple[str, ...], Block] = {}
-    for block in map(_block, findings):
+    for finding in findings:
+        block = Block(finding, finding.nodes, (finding.fix,) if finding.fix else ())
         key = _merge_key(block)
         # A block merges across nodes only: a second finding of the same node gets a key of its own.
         if key in merged and not set(block.nodes).isdisjoint(merged[key].nodes):
-            key += (block.problem,)
+            key += (finding.description,)
         first = merged.setdefault(key, block)
         nodes = tuple(dict.fromkeys((*first.nodes, *block.nodes)))
         merged[key] = replace(first, nodes=nodes, fixes=tuple(dict.fromkeys((*first.fixes, *block.fixes))))
@@ -65,34 +85,44 @@ def blocks_of(findings: Iterable[StatusFinding]) -> Blocks:
 
 def _merge_key(block: Block) -> tuple[str, ...]:
     clues = [clue.text for clue in block.evidence if clue.label in _DISTINCTIVE_LABELS]
-    symptoms = [_without_numbers(_without_host(text, block.nodes)) for text in (block.problem, *clues)]
-    fixes = [_without_host(fix, block.nodes) for fix in block.fixes]
-    return (block.finding.advice.code, *symptoms, *fixes)
+    symptoms = [_without_numbers(_without_host(text, block.nodes)) for text in (*block.sentences, *clues)]
+    return (block.finding.code, *symptoms, _without_host(str(block.finding.fix), block.nodes))
 
 
 def findings_document(blocks: Blocks) -> list[dict[str, object]]:
     return [
         {
-            "code": block.finding.advice.code,
+            "code": block.finding.code,
             "nodes": list(block.nodes),
             "basis": str(block.finding.basis),
-            "problem": block.problem,
+            "problem": ". ".join(block.sentences),
             "evidence": [vars(clue) for clue in block.evidence],
-            "fixes": list(block.fixes),
+            "fixes": [one_line(str(fix)) for fix in block.fixes],
         }
         for block in blocks.blocks
     ]
 
 
-def _block(finding: StatusFinding) -> Block:
-    """Make a finding's block. Log lines quoted in the problem are dropped if there is evidence, which repeats them."""
-    problem, fix = fix_steps.problem_and_fix(finding.advice)
-    if finding.evidence:
-        problem = QUOTATION.sub("", problem)
-    fixes = (one_line(fix),) if fix else ()
-    # Leave out a "differs" clue that the problem already states.
-    evidence = tuple(clue for clue in finding.evidence if clue.label != "differs" or clue.text not in problem)
-    return Block(finding, finding.nodes, one_line(problem), evidence, fixes)
+def _fix_rows(fixes: Sequence[Fix], advised: set[TaskCall]) -> Iterator[tuple[str, str]]:
+    """Give each step a label and a text. The fixes differ only in their node, so a later one adds only what it runs."""
+    own = fixes[0].steps if fixes else ()
+    later = [step for fix in fixes[1:] for step in fix.steps if step.verb == "run" and step not in own]
+    for number, step in enumerate((*own, *later)):
+        lead = str(step.joint) if number else "fix"
+        text = _as_above(step) if step.action in advised else step.text
+        if isinstance(step.action, TaskCall):
+            advised.add(step.action)
+        if not step.verb:
+            yield lead, step.clause(before=None)
+        elif step.condition and number < len(own):
+            yield lead, f"{step.condition},"
+            yield step.verb, text
+        else:
+            yield f"{step.joint} {step.verb}" if number and step.joint else step.verb, text
+
+
+def _as_above(step: FixStep) -> str:
+    return f"{step.action.task} (as above){step.remark}" if isinstance(step.action, TaskCall) else step.text
 
 
 def _without_host(text: str, nodes: Sequence[str]) -> str:
@@ -106,19 +136,6 @@ def _node_pattern(nodes: Sequence[str]) -> re.Pattern[str]:
 def _without_numbers(text: str) -> str:
     """Replace IDs, addresses and counts with `#`."""
     return re.sub(r"\b[0-9a-f]{12,16}\b|\b[0-9]+(?:\.[0-9]+){3}\b|[0-9]+ times?", "#", text)
-
-
-def _lines(block: Block, advised: set[str], paint: Paint, width: int | None) -> Iterator[str]:
-    heading, *details = fix_steps.sentences(block.problem)
-    unnamed = [node for node in block.nodes if not _node_pattern([node]).search(block.problem)]
-    yield ""
-    yield from (paint(line, "yellow") for line in _wrap_outside_commands(f"→ {heading}", width, indent=2))
-    for detail in details:
-        yield from _wrap_outside_commands(f"  {detail}", width, indent=2)
-    rows = [("same on", ", ".join(unnamed))] if unnamed and len(block.nodes) > 1 else []
-    rows += ((clue.label, clue.text) for clue in block.evidence)
-    rows += fix_steps.rows(block.fixes, advised)
-    yield from labelled_lines(rows, paint, width)
 
 
 def labelled_lines(rows: Iterable[tuple[str, str]], paint: Paint, width: int | None) -> Iterator[str]:

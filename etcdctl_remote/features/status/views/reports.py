@@ -13,7 +13,7 @@ from ....console.terminal.output import Renderable
 from ....console.terminal.tables import GAP, Cell, Table
 from ....observed.data.quota import NEARLY_FULL_SHARE
 from ....observed.health import StatusRow
-from ....observed.host.findings import Finding, Grade, worst_last
+from ....observed.host.findings import CheckResult, Grade, worst_last
 from ....values.quantities import age, join_words, pluralize, size
 from ..report import Status
 from .findings import blocks_of, findings_document
@@ -87,7 +87,7 @@ def _protection_fields(protection: Protection | None) -> dict[str, object]:
     warnings = protection.warnings if protection else ()
     return {
         "backup_age_seconds": None if backup_age is None else int(backup_age.total_seconds()),
-        "warnings": list(warnings),
+        "warnings": [warning.sentence for warning in warnings],
         "warning_codes": [warning.code for warning in warnings],
     }
 
@@ -197,7 +197,7 @@ def _tolerance(status: Status) -> Cell:
         return Cell(f"the cluster accepts no writes while the alarm {alarms} is active", "red")
     if status.writes_fail:
         return Cell("the cluster has a quorum, but writes time out", "red")
-    if needed := [item.nodes[0] for item in status.findings if item.advice.code == "last-endpoint"]:
+    if needed := [item.nodes[0] for item in status.findings if item.code == "last-endpoint"]:
         return Cell(
             f"no spare endpoint: the loss of {join_words(needed)} cuts off the old port's clients", "yellow"
         )
@@ -246,7 +246,7 @@ def _last_change(record: Record) -> dict[str, object]:
     return {**vars(record.by), "store": record.store and record.store.number}
 
 
-def findings_table(findings: Iterable[Finding]) -> Table:
+def findings_table(findings: Iterable[CheckResult]) -> Table:
     """Show every check, the failures last, right above the summary."""
     by_grade = worst_last(findings)
     rows = tuple((f.node, f.check, Cell(str(f.result), _GRADE_STYLES[f.result]), f.message) for f in by_grade)
@@ -254,7 +254,7 @@ def findings_table(findings: Iterable[Finding]) -> Table:
     return Table(("NODE", "CHECK", "RESULT", "MESSAGE"), rows, after=(*lines, _summary(by_grade)))
 
 
-def findings_grid(findings: Iterable[Finding]) -> Table:
+def findings_grid(findings: Iterable[CheckResult]) -> Table:
     """Show one row for each check and one column for each host, then each different finding once."""
     as_checked = tuple(findings)
     by_grade = worst_last(as_checked)
@@ -272,7 +272,7 @@ def findings_grid(findings: Iterable[Finding]) -> Table:
     return Table(("CHECK", *headings), tuple(rows), legend, after=(Cell(""), *details, _summary(by_grade)))
 
 
-def _details(by_grade: Iterable[Finding]) -> list[Cell]:
+def _details(by_grade: Iterable[CheckResult]) -> list[Cell]:
     """Show each different warning or failure once, with the hosts that have it."""
     hosts_by_finding: dict[tuple[Grade, str, str, tuple[str, ...]], list[str]] = {}
     for finding in by_grade:
@@ -294,7 +294,7 @@ def _host_headings(nodes: list[str]) -> tuple[list[str], tuple[Cell, ...]]:
     return list(numbered), tuple(Cell(f"{number} is {node}") for number, node in numbered.items())
 
 
-def _summary(findings: tuple[Finding, ...]) -> Cell:
+def _summary(findings: tuple[CheckResult, ...]) -> Cell:
     count = Counter(finding.result for finding in findings)
     failing = list(dict.fromkeys(f.node for f in findings if f.result is Grade.FAIL))
     where = f" on {' '.join(failing)}" if failing else ""

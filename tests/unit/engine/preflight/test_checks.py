@@ -13,7 +13,7 @@ import pytest
 
 from etcdctl_remote.engine.preflight import checks
 from etcdctl_remote.errors import Refused, Unreachable
-from etcdctl_remote.observed.host.findings import Finding
+from etcdctl_remote.observed.host.findings import CheckResult
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Result
 from tests.waiting import PATIENCE
@@ -40,7 +40,7 @@ def member_output() -> str:
     return re.sub(r"(?<=@@clock\n)[0-9.]+", str(NOW.timestamp()), text)
 
 
-def refuse_failing(host: Any) -> tuple[Finding, ...]:
+def refuse_failing(host: Any) -> tuple[CheckResult, ...]:
     return checks.refuse_failing(cluster(1), certificates(), Fleet({"n1": host}), checks.Scope(network=False))
 
 

@@ -26,7 +26,7 @@ from etcdctl_remote.engine.preflight.facts import (
 from etcdctl_remote.engine.preflight.packages import Package
 from etcdctl_remote.engine.preflight.storage import room_to_join
 from etcdctl_remote.observed.connectivity.sockets import End, Socket
-from etcdctl_remote.observed.host.findings import Finding, Grade
+from etcdctl_remote.observed.host.findings import CheckResult, Grade
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.remote.sudo_log import parse_recording
@@ -37,17 +37,17 @@ MIB = 1 << 20
 DATA = "/var/lib/etcd"
 
 
-def findings_by_check(facts: Facts, spec: ClusterSpec | None = None) -> dict[str, list[Finding]]:
+def findings_by_check(facts: Facts, spec: ClusterSpec | None = None) -> dict[str, list[CheckResult]]:
     """Check one host beside two good ones, and return its findings by check."""
     good = {name: fresh_facts(name) for name in ("n1", "n2", "n3")}
-    by_check: dict[str, list[Finding]] = {}
+    by_check: dict[str, list[CheckResult]] = {}
     for finding in host_checks.check_hosts(spec or cluster(), certificates(), {**good, facts.node: facts}):
         if finding.node == facts.node:
             by_check.setdefault(finding.check, []).append(finding)
     return by_check
 
 
-def only_finding(facts: Facts, check: str, spec: ClusterSpec | None = None) -> Finding:
+def only_finding(facts: Facts, check: str, spec: ClusterSpec | None = None) -> CheckResult:
     (finding,) = findings_by_check(facts, spec)[check]
     return finding
 
@@ -484,7 +484,7 @@ def test_large_clock_offset_names_the_clock_to_fix() -> None:
         assert expected in finding.message, finding
 
 
-def findings_of(hosts: Mapping[str, Facts], node: str, check: str) -> list[Finding]:
+def findings_of(hosts: Mapping[str, Facts], node: str, check: str) -> list[CheckResult]:
     """Check these hosts, and return one check's findings for one node."""
     findings = host_checks.check_hosts(cluster(), certificates(), hosts)
     return [each for each in findings if (each.node, each.check) == (node, check)]

@@ -12,7 +12,7 @@ from ipaddress import ip_address
 import pytest
 
 from etcdctl_remote.engine.preflight.latency import latency, round_trips
-from etcdctl_remote.observed.host.findings import Finding, Grade
+from etcdctl_remote.observed.host.findings import CheckResult, Grade
 
 from .host_facts import cluster
 
@@ -27,7 +27,7 @@ SS_OUTPUT = """\
 """
 
 
-def latency_findings(ms: float, **settings: str) -> list[Finding]:
+def latency_findings(ms: float, **settings: str) -> list[CheckResult]:
     """Judge a cluster with these etcd settings, whose longest round trip, from n1 to n3, takes `ms`."""
     nodes = tuple(replace(node, settings=settings) for node in cluster().nodes)
     trips = {("n1", "n2"): 0.2, ("n1", "n3"): ms, ("n2", "n3"): ms / 2}

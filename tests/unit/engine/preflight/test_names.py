@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from etcdctl_remote.engine.preflight.names import names
-from etcdctl_remote.observed.host.findings import Finding, Grade
+from etcdctl_remote.observed.host.findings import CheckResult, Grade
 
 from .host_facts import cluster, fresh_facts
 
@@ -20,7 +20,7 @@ HOSTS_LINE = (2, "127.0.1.1\tN1.example n1 # made by the installer")  # its numb
 def check_names(
     hosts: Mapping[str, Mapping[str, tuple[str, ...]]],
     lines: tuple[tuple[int, str], ...] = (),
-) -> list[Finding]:
+) -> list[CheckResult]:
     """Check three hosts that resolve all names rightly, except as `hosts` says. `lines` are from their /etc/hosts.
 
     For example, `{"n3": {"n1.example": ()}}` means that n3 finds no address for n1.example.
@@ -36,7 +36,7 @@ def check_names(
 
 def complaints(
     hosts: Mapping[str, Mapping[str, tuple[str, ...]]], lines: tuple[tuple[int, str], ...] = ()
-) -> list[Finding]:
+) -> list[CheckResult]:
     return [finding for finding in check_names(hosts, lines) if finding.result is not Grade.PASS]
 
 

@@ -24,7 +24,7 @@ from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.connectivity.bash_dial import combine_results
 from etcdctl_remote.observed.connectivity.connections import Connection, Trial, among, split
 from etcdctl_remote.observed.connectivity.sockets import End, Socket, Source, as_address
-from etcdctl_remote.observed.host.findings import Finding, Grade
+from etcdctl_remote.observed.host.findings import CheckResult, Grade
 from etcdctl_remote.pki.profiles import Address, Kind
 from etcdctl_remote.remote.fleet import Fleet
 
@@ -39,7 +39,7 @@ def end(address: str, port: int) -> End:
     return End(ip_address(address), port)
 
 
-def judge_probe(trials: Sequence[Trial], **probe_fields: object) -> list[Finding]:
+def judge_probe(trials: Sequence[Trial], **probe_fields: object) -> list[CheckResult]:
     """Judge a probe in which all connections succeeded, except the given ones."""
     by_connection = {trial.conn: trial for trial in trials}
     probe = Probe(tuple(by_connection.get(conn, Trial(conn, "tls")) for conn in CONNECTIONS))

@@ -9,12 +9,12 @@ from pathlib import Path
 from etcdctl_remote.desired.inventory.model import ReleaseSpec
 from etcdctl_remote.engine.preflight.facts import Facts
 from etcdctl_remote.engine.preflight.release import check_archives
-from etcdctl_remote.observed.host.findings import Finding, Grade
+from etcdctl_remote.observed.host.findings import CheckResult, Grade
 
 from .host_facts import cluster, fresh_facts
 
 
-def check_release(tmp_path: Path, *facts: Facts) -> list[Finding]:
+def check_release(tmp_path: Path, *facts: Facts) -> list[CheckResult]:
     """Run the check with an inventory that names local archives in `tmp_path`."""
     spec = replace(cluster(), release=ReleaseSpec(archive=f"{tmp_path}/etcd-{{arch}}.tar.gz"))
     return check_archives(spec, facts, tmp_path / "cache")

@@ -16,7 +16,7 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.preflight.facts import Facts
 from etcdctl_remote.engine.preflight.unit import customised_nodes, lint
 from etcdctl_remote.errors import CommandFailed
-from etcdctl_remote.observed.host.findings import Finding, Grade
+from etcdctl_remote.observed.host.findings import CheckResult, Grade
 from etcdctl_remote.remote import host, units
 from etcdctl_remote.remote.fleet import Fleet
 from tests.shells import runs, sh
@@ -64,7 +64,7 @@ class LintingHost:
         return host.Result(0, self.output.encode(), b"")
 
 
-def lint_findings(fake_host: LintingHost, facts: Facts | None = None) -> list[Finding]:
+def lint_findings(fake_host: LintingHost, facts: Facts | None = None) -> list[CheckResult]:
     return lint(default_cluster(), certificates(), Fleet({"n1": fake_host}), {"n1": facts or fresh_facts()})  # type: ignore[dict-item]
 
 

@@ -14,7 +14,6 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.observed.basis import Basis
 from etcdctl_remote.observed.connectivity.attempt import Reach
 from etcdctl_remote.observed.connectivity.host_facts import FileState
 from etcdctl_remote.observed.connectivity.routes import IpRoute
@@ -22,6 +21,7 @@ from etcdctl_remote.observed.connectivity.setup import Port
 from etcdctl_remote.observed.connectivity.sockets import as_address
 from etcdctl_remote.observed.connectivity.verdict import find_causes
 from etcdctl_remote.observed.member.member_state import Served, Wire
+from etcdctl_remote.values.basis import Basis
 from tests.unit.observed.host_states import LIST, NAMES
 
 from .evidence_builder import CA, Cluster, address_of, issue

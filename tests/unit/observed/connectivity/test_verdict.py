@@ -18,7 +18,6 @@ import pytest
 
 from etcdctl_remote.engine.session.connectivity import Connectivity
 from etcdctl_remote.features.status import connection_causes
-from etcdctl_remote.observed.basis import UNCONFIRMED
 from etcdctl_remote.observed.connectivity import firewall, wording
 from etcdctl_remote.observed.connectivity.attempt import Reach
 from etcdctl_remote.observed.connectivity.evidence import SYSTEM_CAS
@@ -31,6 +30,7 @@ from etcdctl_remote.observed.diagnosis.log_patterns import Topic
 from etcdctl_remote.observed.diagnosis.next_start import Limit
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.remote.runners import Unit
+from etcdctl_remote.values.basis import UNCONFIRMED
 from tests.unit.observed.host_states import IDS, LIST, NAMES, member
 
 from .evidence_builder import CA, CLIENT, Cluster, address_of, issue

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.observed.basis import Basis
-from etcdctl_remote.observed.diagnosis.finding import ABOUT_DATA, Clue, Layer, StatusFinding, select
+from etcdctl_remote.observed.diagnosis.selection import ABOUT_DATA, select
+from etcdctl_remote.values.basis import Basis
 from etcdctl_remote.values.codes import Coded
+from etcdctl_remote.values.finding import Clue, Layer
 
 
 def finding(code, layer, *nodes, evidence=()):

@@ -1,12 +1,12 @@
 """The order and the JSON of a preflight's findings."""
 
-from etcdctl_remote.observed.host.findings import Finding, Grade, document, worst_last
+from etcdctl_remote.observed.host.findings import CheckResult, Grade, document, worst_last
 
 FINDINGS = (
-    Finding("n1", "disk", Grade.FAIL, "1 GiB free, 2 needed"),
-    Finding("n1", "ssh", Grade.PASS, "ops@10.0.0.11"),
-    Finding("n2", "clock", Grade.WARN, "0.7 s ahead"),
-    Finding("n2", "ssh", Grade.PASS, "ops@10.0.0.12"),
+    CheckResult("n1", "disk", Grade.FAIL, "1 GiB free, 2 needed"),
+    CheckResult("n1", "ssh", Grade.PASS, "ops@10.0.0.11"),
+    CheckResult("n2", "clock", Grade.WARN, "0.7 s ahead"),
+    CheckResult("n2", "ssh", Grade.PASS, "ops@10.0.0.12"),
 )
 
 

@@ -9,7 +9,7 @@ import pytest
 from etcdctl_remote.engine.preflight import checks
 from etcdctl_remote.engine.rollout import apply
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.observed.host.findings import Finding, Grade
+from etcdctl_remote.observed.host.findings import CheckResult, Grade
 from tests import exit_codes
 from tests.simulation.endings import deployed_site, node_line
 from tests.simulation.membership import MembershipWorld
@@ -48,7 +48,7 @@ def assert_refused_alike(terminal, line, words):
 
 
 def fail_host_checks(monkeypatch):
-    monkeypatch.setattr(checks, "run", lambda *_: [Finding("n1", "disk", Grade.FAIL, "it is full")])
+    monkeypatch.setattr(checks, "run", lambda *_: [CheckResult("n1", "disk", Grade.FAIL, "it is full")])
 
 
 @pytest.mark.parametrize("line", EDITS)

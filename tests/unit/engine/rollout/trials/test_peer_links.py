@@ -23,13 +23,12 @@ from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.features.adoption.steps import GiveBack, TakeOver
 from etcdctl_remote.features.upkeep.steps.reboot import StopForReboot
-from etcdctl_remote.observed.basis import UNCONFIRMED, Basis
-from etcdctl_remote.observed.connectivity.cause import ConnectionCause
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd, StopEtcd
+from etcdctl_remote.values.basis import UNCONFIRMED, Basis
 from etcdctl_remote.values.codes import Coded
 from tests import exit_codes
 from tests.simulation.fake_hosts import CannedHost, fake_session

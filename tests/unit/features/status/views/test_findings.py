@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.features.status.views.findings import blocks_of, findings_document
-from etcdctl_remote.observed.basis import Basis
-from etcdctl_remote.observed.diagnosis.finding import Clue, Layer, StatusFinding
+from etcdctl_remote.values.basis import Basis
 from etcdctl_remote.values.codes import Coded
+from etcdctl_remote.values.finding import Clue, Layer
 
 
 def down_finding(node, fix="mend it, then run `start`", log_line="open /x: denied"):

@@ -15,11 +15,11 @@ from etcdctl_remote.console.terminal.style import ansi, plain
 from etcdctl_remote.features.status.report import Status
 from etcdctl_remote.features.status.views import reports
 from etcdctl_remote.features.status.views.health import health_document, health_table
-from etcdctl_remote.observed.diagnosis.finding import Layer, seen_findings
 from etcdctl_remote.observed.health import EndpointHealth, HealthReport, StatusRow
-from etcdctl_remote.observed.host.findings import Finding, Grade, document
+from etcdctl_remote.observed.host.findings import CheckResult, Grade, document
 from etcdctl_remote.observed.member.etcdctl import milliseconds
 from etcdctl_remote.values.codes import Coded
+from etcdctl_remote.values.finding import Layer
 
 # `tolerates` is how many more voters may be lost; -1 means no quorum, and None unknown.
 STATUS = Status(
@@ -260,9 +260,9 @@ def test_health_names_the_url_that_it_asked_if_that_is_another() -> None:
 
 def test_check_lists_failures_last() -> None:
     findings = (
-        Finding("n1", "disk", Grade.FAIL, "1 GiB free, 2 needed"),
-        Finding("n1", "ssh", Grade.PASS, "ops@10.0.0.11"),
-        Finding("n2", "clock", Grade.WARN, "0.7 s ahead"),
+        CheckResult("n1", "disk", Grade.FAIL, "1 GiB free, 2 needed"),
+        CheckResult("n1", "ssh", Grade.PASS, "ops@10.0.0.11"),
+        CheckResult("n2", "clock", Grade.WARN, "0.7 s ahead"),
     )
     assert reports.findings_table(findings).text(plain) == (
         "NODE  CHECK  RESULT  MESSAGE\n"
@@ -283,7 +283,10 @@ def test_suggested_inventory_lines_keep_their_indentation() -> None:
     """Indentation matters in YAML. The JSON has these lines too."""
     # The lines that the finding about the latency suggests for the inventory.
     lines = ("settings:", "  heartbeat-interval: 200")
-    findings = (Finding("n1", "latency", Grade.WARN, "far", lines), Finding("n2", "ssh", Grade.PASS, "in"))
+    findings = (
+        CheckResult("n1", "latency", Grade.WARN, "far", lines),
+        CheckResult("n2", "ssh", Grade.PASS, "in"),
+    )
     table_lines = reports.findings_table(findings).text(plain).splitlines()
     assert table_lines[-3:] == [*lines, "1 passed, 1 warned, 0 failed"]
     rows: Any = document(findings)["result"]

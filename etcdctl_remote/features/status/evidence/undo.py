@@ -1,0 +1,46 @@
+"""The fix for a member that fails for no known cause: undo what has changed on it since it last served. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from fnmatch import fnmatchcase
+
+from ....observed.diagnosis.remedies import wording_on
+from ....values.fix import NO_FIX, Fix, by_hand
+from . import unit_options
+from .clues import describe_place, is_deployed, odd_flags, odd_options
+from .gather import HostEvidence
+
+_NEVER_UNDONE = (
+    "name", "data-dir", "wal-dir", "initial-*", "force-new-cluster", "config-file", "discovery*", "proxy", "v2-deprecation",
+    "Bind*Paths", "TemporaryFileSystem", "*Directory", "RootImage", "EnvironmentFile", "RequiresMountsFor",
+)  # fmt: skip
+"""The flags and options that decide a member's data or identity. It may have run with the new value, and written data."""
+
+
+def advise_undoing(member: HostEvidence, working: Sequence[HostEvidence]) -> Fix:
+    """Advise it only for differences from the `working` members, in files that have changed."""
+    options = odd_options(member, working)
+    flags = odd_flags(member, working)
+    if any(fnmatchcase(name, pattern) for name in (*options, *flags) for pattern in _NEVER_UNDONE):
+        return NO_FIX
+    places = [*_changed_options(member, options), *_changed_flags(member, flags)]
+    if not places:
+        return NO_FIX
+    undo = by_hand(f"undo the difference in {' and in '.join(places)}")
+    return undo.then(wording_on(member.observed).start_edited(member.node))
+
+
+def _changed_options(member: HostEvidence, names: Sequence[str]) -> Iterator[str]:
+    """A line that is absent has no file, so its change cannot be dated."""
+    options = unit_options.with_names(member.options, names)
+    yield from dict.fromkeys(
+        describe_place(member, option) for option in options if option.file in member.changed
+    )
+
+
+def _changed_flags(member: HostEvidence, flags: Sequence[str]) -> Iterator[str]:
+    for flag in flags:
+        if member.setup and not set(member.setup.files_of(flag)).isdisjoint(member.changed):
+            in_inventory = f"`settings.{flag}` of the inventory, if it is set there"
+            yield in_inventory if is_deployed(member) else member.setup.place(flag)

@@ -1,0 +1,65 @@
+"""Choose which findings `status` shows. No rule asks what another has found: each only names its consequences. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+
+from ...values.finding import ANY_MEMBER_FAULT, ANY_NODE, Finding, Layer
+
+ABOUT_DATA = ("data-lost", "disk-unmounted", "wrong-data", "cloned-host", "first-identity")
+"""The codes that say that a member must not start with the data that it has."""
+EXPLAINED_OUTAGE = Finding("no-quorum", "there is no quorum until that is corrected", layer=Layer.WARNING)
+"""A lost quorum whose cause is shown. It has no fix of its own, but scripts need its code."""
+
+
+def select(findings: Iterable[Finding]) -> tuple[Finding, ...]:
+    """Drop what is dangerous, only a consequence, or repeated, and order the rest. `Layer.DATA` always stays."""
+    safe = _without_unsafe_advice(sorted(findings, key=lambda finding: finding.layer))
+    distinct = _merged(_first_of_each_topic(_without_consequences(safe)))
+    return tuple(sorted(distinct, key=lambda finding: finding.layer))
+
+
+def _without_unsafe_advice(findings: Sequence[Finding]) -> list[Finding]:
+    """Drop the advice on making systemd run a member that lacks its data: our unit refuses that start on purpose."""
+    on_data = (finding for finding in findings if finding.layer is Layer.DATA or finding.code in ABOUT_DATA)
+    without_data = {node for finding in on_data for node in finding.nodes}
+    return [
+        finding
+        for finding in findings
+        if finding.layer is not Layer.SYSTEMD or without_data.isdisjoint(finding.nodes)
+    ]
+
+
+def _without_consequences(findings: Sequence[Finding]) -> Iterator[Finding]:
+    for finding in findings:
+        if finding.layer is Layer.DATA or not _is_explained(finding, findings):
+            yield finding
+        elif finding.code == EXPLAINED_OUTAGE.code:
+            yield EXPLAINED_OUTAGE
+
+
+def _is_explained(finding: Finding, findings: Sequence[Finding]) -> bool:
+    """Whether other layers explain it on all its nodes. An inference explains nothing."""
+    codes = (finding.code, ANY_MEMBER_FAULT) if finding.layer is Layer.MEMBER else (finding.code,)
+    causes = (other for other in findings if other.layer is not finding.layer and other.basis.is_decisive)
+    nodes = {node for cause in causes for node, code in cause.explains if code in codes}
+    return ANY_NODE in nodes or (bool(finding.nodes) and nodes.issuperset(finding.nodes))
+
+
+def _first_of_each_topic(findings: Iterable[Finding]) -> Iterator[Finding]:
+    shown: set[tuple[str, str]] = set()
+    for finding in findings:
+        topics = {(node, finding.topic) for node in finding.nodes if finding.topic}
+        if not (topics and shown.issuperset(topics)):
+            yield finding
+        shown |= topics
+
+
+def _merged(findings: Iterable[Finding]) -> Iterable[Finding]:
+    """Make one finding of those that say the same about several nodes."""
+    by_words: dict[str, Finding] = {}
+    for finding in findings:
+        first = by_words.setdefault(finding.sentence, finding)
+        by_words[finding.sentence] = replace(first, nodes=tuple(dict.fromkeys(first.nodes + finding.nodes)))
+    return by_words.values()

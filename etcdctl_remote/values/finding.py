@@ -1,0 +1,140 @@
+"""What a rule has found: a problem, its evidence and its fix. `status`, `check` and the refusals all use this type."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
+from enum import Flag, IntEnum, auto
+
+from .basis import Basis
+from .codes import Coded
+from .fix import NO_FIX, Fix, steps
+
+Consequences = frozenset[tuple[str, str]]
+"""Pairs of a node and the code of a finding about it."""
+ANY_NODE = ""
+ANY_MEMBER_FAULT = ""
+"""In the place of a code, it stands for all findings of `Layer.MEMBER`."""
+
+
+class Layer(IntEnum):
+    """The parts of the report, in the order in which they are shown."""
+
+    DATA = auto()
+    WRITES = auto()
+    """Members that take no writes, or keep being stopped."""
+    RUNNING = auto()
+    UNFINISHED = auto()
+    INSTALLATION = auto()
+    SYSTEMD = auto()
+    IDENTITY = auto()
+    """Certificates and addresses with which every connection fails."""
+    CONNECTION = auto()
+    MEMBER_CHANGE = auto()
+    MEMBER = auto()
+    WARNING = auto()
+
+
+class Trait(Flag):
+    """What a task may need to know of a finding, to decide whether it can go on."""
+
+    NONE = 0
+    MENDED_BY_DEPLOY = auto()
+    """Writing the member's files removes it."""
+    NEEDS_RESTART = auto()
+    """etcd notices the fix only at its next start."""
+    MENDED_BY_RESTART = auto()
+    """The member only has to load its changed files."""
+    CERTIFICATES = auto()
+    """Other certificates would help."""
+    PEER_PORT = auto()
+    CLIENT_PORT = auto()
+    BLOCKS_CLIENTS = auto()
+    """No client can connect, although the member listens for clients."""
+    SKIPS_ENTRIES = auto()
+    """The member does not apply new entries of the log."""
+
+
+@dataclass(frozen=True)
+class Clue:
+    """One line of evidence."""
+
+    label: str
+    text: str
+
+
+@dataclass(frozen=True)
+class Finding:
+    """One problem. Write the code as a string literal, so that `tests/unit/values/test_codes.py` finds and pins it."""
+
+    code: str
+    problem: str
+    """One sentence: the heading."""
+    fix: Fix = NO_FIX
+    details: tuple[str, ...] = ()
+    """More sentences about the problem."""
+    nodes: tuple[str, ...] = ()
+    """The nodes on which something has to change; none if it concerns the whole cluster."""
+    basis: Basis = Basis.SEEN
+    layer: Layer = Layer.MEMBER
+    topic: str = ""
+    """The file, setting or port that it is about. `status` shows only the first finding for a node's topic."""
+    log: tuple[str, ...] = ()
+    """The lines of etcd's log from which it follows."""
+    evidence: tuple[Clue, ...] = ()
+    victims: frozenset[str] = frozenset()
+    """The nodes that are unhealthy because of it."""
+    explains: Consequences = frozenset()
+    """The findings of other layers that `status` leaves out for this one."""
+    traits: Trait = Trait.NONE
+
+    @property
+    def node(self) -> str:
+        return self.nodes[0]
+
+    def has(self, traits: Trait) -> bool:
+        """Whether it has any of these traits."""
+        return bool(self.traits & traits)
+
+    def of(self, node: str, joint: str = " ") -> Finding:
+        """Name the node of a finding whose problem is worded to follow that name."""
+        return replace(self, problem=f"{node}{joint}{self.problem}", nodes=(node,))
+
+    @property
+    def description(self) -> Coded:
+        """The problem in sentences, without its fix."""
+        quotations = "".join(f'\n      "{line}"' for line in self.log)
+        parts = (self.problem, quotations and f"Its log says:{quotations}", *self.details)
+        return Coded(self.code, ". ".join(filter(None, parts)))
+
+    @property
+    def advice(self) -> str:
+        """The details and the fix, for a message that has stated the problem."""
+        return str(steps(*self.details, self.fix))
+
+    @property
+    def sentence(self) -> Coded:
+        """All of it as one text, for JSON and for messages."""
+        advice = f"{self.description}; {self.fix}" if self.fix else self.description
+        unsaid = [f"{clue.label}: {clue.text}" for clue in self.evidence if clue.text not in advice]
+        return Coded(self.code, f"{advice}. Seen: {'; '.join(unsaid)}" if unsaid else advice)
+
+    def __str__(self) -> str:
+        return str(self.sentence)
+
+
+def consequences(nodes: Iterable[str], *codes: str) -> Consequences:
+    return frozenset((node, code) for node in nodes for code in codes)
+
+
+def anywhere(*codes: str) -> Consequences:
+    return consequences([ANY_NODE], *codes)
+
+
+def in_layer(layer: Layer, findings: Iterable[Finding]) -> list[Finding]:
+    return [replace(finding, layer=layer) for finding in findings]
+
+
+def sentences(by_node: Mapping[str, Finding | None]) -> dict[str, str]:
+    """Word the findings on several hosts, for the lines of a refusal."""
+    return {node: finding.sentence for node, finding in by_node.items() if finding}
