@@ -21,7 +21,8 @@ def score(outcomes):
     slowest = max(outcomes, key=lambda outcome: outcome.status_seconds)
     return (
         f"{hits} of {len(outcomes)}; silent healthy: {kinds.count(Kind.SILENT_HEALTHY)}; "
-        f"wrong cause: {kinds.count(Kind.WRONG_CAUSE)}; broken by the mistake: {broken}; "
+        f"wrong cause: {kinds.count(Kind.WRONG_CAUSE)}; wrong fix: {kinds.count(Kind.WRONG_FIX)}; "
+        f"broken by the mistake: {broken}; "
         f"screens of more than {HEIGHT} lines: {tall}; "
         f"slowest status: {slowest.status_seconds:.1f} s (case {slowest.case.number})"
     )

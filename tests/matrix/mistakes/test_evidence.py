@@ -57,6 +57,9 @@ ON_ONE_MEMBER = {
         "n3: systemd cannot run etcd",
         "correct ConditionPathExists in",
     ),
+    ("LimitAS=3G",): ("undo the difference in LimitAS in",),
+    ("RestrictAddressFamilies=AF_UNIX",): ("undo the difference in RestrictAddressFamilies in",),
+    ("[Unit]", "Requires=failing.service", "After=failing.service"): ("Dependency failed", "correct Requires in"),
     ("ExecStartPre=/bin/false --password hunter2",): ("n3: systemd cannot run etcd", "ExecStartPre=…"),
 }
 
@@ -69,6 +72,7 @@ def assert_one_block(cluster, *words):
     assert height(text) <= HEIGHT, text
     assert [word for word in words if word not in " ".join(text.split())] == [], text
     assert "hunter2" not in text
+    assert not re.search("mend what|correct ETCD_|gs 0x|for lack of memory", text), text
 
 
 def await_logged(node, text):
@@ -78,6 +82,8 @@ def await_logged(node, text):
 def test_each_mistake_in_a_unit_is_shown_as_one_block_despite_earlier_ones(cluster):
     cluster.create_working(NEWEST, "variables")
     adopting.attach(cluster.lab)
+    failing = "[Service]\\nType=oneshot\\nExecStart=/bin/false\\n"
+    execute(cluster.lab.node("n3"), f"printf '{failing}' >/run/systemd/system/failing.service")
     for options, words in ON_ONE_MEMBER.items():
         cluster.restart({"n3": cluster.working["n3"].with_options(*options)})
         if "TimeoutStartSec=2" in options:  # this start fails only by its timeout

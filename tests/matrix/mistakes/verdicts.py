@@ -31,6 +31,7 @@ class Kind(StrEnum):
     SILENT_HEALTHY = "silent healthy"  # the cluster is broken, but called healthy without naming the mistake
     FALSE_ALARM = "false alarm"  # the cluster works, but is not called healthy
     WRONG_CAUSE = "wrong cause"  # the advice blames something that is not at fault
+    WRONG_FIX = "wrong fix"  # the mistake is named, but a fix is about something else
     NO_ANSWER = "no answer"  # `attach` or `status` has failed
 
 
@@ -69,7 +70,16 @@ def judge(case, hosts, truth, status):
         return Verdict(Kind.FALSE_ALARM, ("the mistake is named, but every member serves",) if named else ())
     if not named:
         return Verdict(Kind.NOT_NAMED)
+    if astray := tuple(_wrong_fixes(case, status["findings"])):
+        return Verdict(Kind.WRONG_FIX, astray)
     return Verdict(Kind.CALLED_HEALTHY if healthy and not truth.clients_only else Kind.NAMED)
+
+
+def _wrong_fixes(case, findings):
+    """Each finding must have no fix, or one that names the mistake. Its problem and its evidence do not count."""
+    for finding in findings:
+        if finding["fixes"] and not any(names_thing(case, fix) for fix in finding["fixes"]):
+            yield f"this fix does not name it: {finding['fixes'][0]}"
 
 
 def names_thing(case, line):
