@@ -45,9 +45,10 @@ def make_case(mistake, later=True, hosts=("n2",)):
     )
 
 
-def verdict_kind(mistake_case, truth, state, *lines):
+def verdict_kind(mistake_case, truth, state, *lines, fixes=()):
     """Judge a `status` that reports this state and these lines of advice."""
     status = {"state": state, "advice": lines, "advice_codes": ["unhealthy"] * len(lines)}
+    status["findings"] = [{"fixes": [fix]} for fix in fixes]
     return judge(mistake_case, N2_CHANGED, truth, status).kind
 
 
@@ -119,6 +120,20 @@ def test_advice_with_only_a_similar_name_does_not_name_the_setting(mistake, exac
 )
 def test_the_verdict_follows_from_the_oracle_and_the_advice(truth, state, lines, expected):
     assert verdict_kind(make_case("listen-peer-urls: loopback"), truth, state, *lines) == expected
+
+
+@pytest.mark.parametrize(
+    ("fixes", "expected"),
+    [
+        ([], Kind.NAMED),
+        (["correct ETCD_LISTEN_PEER_URLS in /etc/etcd/env"], Kind.NAMED),
+        (["correct ETCD_DATA_DIR in /etc/etcd/env"], Kind.WRONG_FIX),
+        (["correct ETCD_LISTEN_PEER_URLS in /etc/etcd/env", "mend what the log names"], Kind.WRONG_FIX),
+    ],
+)
+def test_each_fix_must_name_the_mistake(fixes, expected):
+    case = make_case("listen-peer-urls: loopback")
+    assert verdict_kind(case, BROKEN, "degraded", RIGHT, fixes=fixes) == expected
 
 
 def test_a_named_cause_counts_as_wrong_only_if_it_does_not_apply():

@@ -291,7 +291,7 @@ def unfinished(note: RestoreNote) -> Finding:
     problem = f"{note} has not finished"
     if note.serving:
         fix = run("start").which("does the remaining steps and keeps all writes")
-        return Finding("restore-unfinished", problem, fix, details=("Its data is in place",))
+        return Finding("restore-unfinished", f"{problem}: its data is in place", fix)
     if note.task != "restore" and not note.is_undo:
         fix = steps(
             advise_rerun(note), when("if the cluster is working", run("start").which("also finishes it"))

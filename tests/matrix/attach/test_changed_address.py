@@ -88,7 +88,7 @@ def correct_certificate_and_peer_url(lab, old, certificate):
         assert f"{old}:2380" in certs
 
     type_commands(lab, *status["advice"])
-    assert status["advice"][-1].endswith(f"{old}: replace it with {new}")
+    assert status["advice"][-1].endswith(f"{old}; replace it with {new}")
     lab.inventory.write_text(lab.inventory.read_text().replace(old, new))
     attached.await_healthy(lab)
     assert f"{new}:2380" in attached.run(lab, "members").out

@@ -106,7 +106,7 @@ def test_three_hosts_with_different_first_identities_become_one_cluster_with_all
         adopting.attach(lab)
         execute(second, "etcdctl put /n2 own")
         (advice,) = attached.status(lab)["advice"]
-        assert "No task replaces or saves the data of n2 and n3" in advice
+        assert "the data of n2 and n3, which no task replaces or saves" in advice
 
         (aside,) = re.findall(r"rename member in its data directory to (\S+);", advice)
         for node in (second, third):

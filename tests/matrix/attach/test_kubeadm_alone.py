@@ -90,7 +90,7 @@ def test_a_failing_probe_and_differing_cgroup_drivers_are_named(lab):
     advice = attached.status(lab)["advice"][0]
     assert "startupProbe (/readyz on port 2399)" in advice
     assert "livenessProbe (/livez on port 2381)" in advice
-    assert "both set to the cgroup driver cgroupfs" in advice
+    assert "kubelet and containerd are both set to cgroupfs" in advice
 
     execute(node, "sed -i s/cgroupfs/systemd/ /etc/kubelet/config.yaml")
     finding = run(lab, "diagnose -o json", code=exit_codes.FAILED).json()["findings"][0]

@@ -280,8 +280,8 @@ def test_members_cut_off_from_each_other_are_explained(lab3: labs.Lab) -> None:
         ):
             time.sleep(1)
             if failure := read_failure(HostState("n1"), fleet.hosts["n1"]):
-                symptom = failure.symptom
-                fix = failure.fix
+                symptom = failure.finding.description
+                fix = str(failure.fix)
 
     assert "are lost or rejected" in symptom
     assert all(f"{node.address}:2380" in symptom for node in lab3.nodes[1:])

@@ -65,7 +65,7 @@ def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
             drive.assert_fails(lab3, exit_codes.REFUSED),
             "n2: is running, but",
             "Do not restart it",
-            "replace it now",
+            "`replace-node --name n2` now, while the cluster still works",
         )
 
     # n2 loses all its data. Neither systemd nor a task starts it.

@@ -229,7 +229,7 @@ def test_a_run_that_was_killed_leaves_nothing_half_added(lab: Lab) -> None:
     assert (row["role"], row["learner"]) == ("unstarted", True)
     assert (
         row["fix"]
-        == "n4 is in the member list but never started: run `add-node --name n4` to finish adding it"
+        == "n4 is in the member list but never started; run `add-node --name n4` to finish adding it"
     )
     planned = drive.run(lab, "plan")  # `deploy` would finish it too
     assert planned.code == exit_codes.CHANGES, planned

@@ -138,7 +138,7 @@ def _end_a_killed_restore_with_start(lab: Lab, restore: tuple[str, ...]) -> None
     done = drive.run(lab, *kill_point, *restore, program=PROGRAM_KILLED_AT)
     assert done.code == KILLED, done
     advice = drive.document(lab, "status")["advice"]
-    assert "has not finished: run `start` to end it and keep the current data" in advice[0]
+    assert "has not finished; run `start` to end it and keep the current data" in advice[0]
     assert not any("rm -r" in line for line in advice)
     drive.must(lab, "start", "-y")
     assert {drive.get(node, "after") for node in lab.nodes} == {""}
@@ -197,7 +197,7 @@ def test_half_finished_restore_and_a_reboot_lose_no_write(lab3: Lab) -> None:
     execute(third, "pkill -g $(cat /run/held); systemctl start --no-block etcd")  # also ends the lock
     each(lab3.nodes[:2], lambda node: execute(node, "systemctl start etcd"))
     status = drive.document(lab3, "status")
-    assert "has not finished: run `start` to end it" in status["advice"][0]
+    assert "has not finished; run `start` to end it" in status["advice"][0]
     for task in ("deploy", "restart", "defrag"):
         drive.assert_fails(lab3, exit_codes.REFUSED, "has not finished", "nothing was changed", task=task)
     drive.put(first, "since", "the reboot")
