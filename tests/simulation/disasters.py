@@ -121,7 +121,7 @@ class DisasterOperator(Operator):
     def advised_command(self):
         """Return the first task that `status` advises; empty if there is none. Lost hosts are given up if it offers that."""
         advice = "\n".join(self.status().advice)
-        if "If a host is permanently lost" in advice:
+        if "if a host is permanently lost" in advice.lower():
             self._give_up_hosts()
             return self.advised_command()
         if advice.startswith("the members serve different data"):
