@@ -27,9 +27,9 @@ from .status_advice import CERTIFICATES, cut_off_by_certificate
 
 _AT_FORMER_ADDRESS = (
     "unhealthy", "no-peer-link", "client-url-fails", "client-port-closed", "wrong-certificate", "new-address",
-    "wrong-data", "first-identity", "not-in-inventory",
+    "first-identity", "not-in-inventory",
 )  # fmt: skip
-"""The codes of what fails while a member uses an address that its host has lost."""
+"""The codes of what fails while a member uses an address that its host has lost. Wrong data is never among them."""
 
 
 @dataclass(frozen=True)
@@ -75,7 +75,8 @@ def _wrong_certificates(survey: Survey, state: ClusterState) -> Iterator[Finding
         placed = replace(
             finding, nodes=(name,), basis=Basis.CERTAIN, layer=Layer.IDENTITY, topic=CERTIFICATES
         )
-        yield replace(placed, explains=cut_off_by_certificate(state, name), traits=Trait.BLOCKS_CLIENTS)
+        explains = cut_off_by_certificate(survey.cluster, state, name)
+        yield replace(placed, explains=explains, traits=Trait.BLOCKS_CLIENTS)
 
 
 def _about_former_address(fault: AddressFault) -> Finding:

@@ -51,7 +51,7 @@ def advise(
     members_answer = state.has_quorum or state.denied  # a denial by etcd's auth is an answer too
     faults = diagnose(cluster, state)
     if has_store(cluster):  # an attached cluster's certificates are judged by their files
-        yield from _expired(state, rows)
+        yield from _expired(cluster, state, rows)
     yield from _of_kinds(faults, Fault.COPY, Fault.DATA_GONE, Fault.WRONG_LIST)
     yield from _several_clusters(state)
     if not (members_answer or data_loss.quorum_may_be_unasked(cluster, state)):
@@ -66,21 +66,27 @@ def advise(
         yield from _even_voters(cluster, state)
 
 
-def cut_off_by_certificate(state: ClusterState, node: str) -> Consequences:
-    """Name what follows from a member's bad certificate. It looks dead, and the others may wait for its vote."""
+def cut_off_by_certificate(cluster: ClusterSpec, state: ClusterState, node: str) -> Consequences:
+    """Name what follows from a member's bad certificate. It looks dead, and the others may wait for its vote.
+
+    If too few members have their data, a new certificate brings back no quorum, so the advice on that must stay.
+    """
     if node not in state.up_but_not_serving:
         return frozenset()
     waiting = [node] if state.may_have_quorum else state.up_but_not_serving
-    return consequences(waiting, "unhealthy") | anywhere("no-quorum", "no-cause-found")
+    outage = ["no-quorum"] if data_loss.quorum_has_data(cluster, state) else []
+    return consequences(waiting, "unhealthy") | anywhere(*outage, "no-cause-found")
 
 
-def _expired(state: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Finding]:
+def _expired(cluster: ClusterSpec, state: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Finding]:
     for row in rows:
         if row.node and (row.cert_days or 0) < 0:
             expired = Finding(
                 "certificate-expired", "a certificate has expired", run("rotate-certs").remark("to renew it")
             )
-            explains = cut_off_by_certificate(state, row.node) | consequences([row.node], expired.code)
+            explains = cut_off_by_certificate(cluster, state, row.node) | consequences(
+                [row.node], expired.code
+            )
             yield replace(
                 expired.of(row.node, ": "), layer=Layer.IDENTITY, topic=CERTIFICATES, explains=explains
             )

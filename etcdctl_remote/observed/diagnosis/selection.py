@@ -40,9 +40,10 @@ def _without_consequences(findings: Sequence[Finding]) -> Iterator[Finding]:
 
 
 def _is_explained(finding: Finding, findings: Sequence[Finding]) -> bool:
-    """Whether other layers explain it on all its nodes. An inference explains nothing."""
+    """Whether others explain it on all its nodes. An inference explains nothing, and only warnings their own layer."""
     codes = (finding.code, ANY_MEMBER_FAULT) if finding.layer is Layer.MEMBER else (finding.code,)
-    causes = (other for other in findings if other.layer is not finding.layer and other.basis.is_decisive)
+    others = (other for other in findings if other.layer is not finding.layer or other.layer is Layer.WARNING)
+    causes = (other for other in others if other.basis.is_decisive)
     nodes = {node for cause in causes for node, code in cause.explains if code in codes}
     return ANY_NODE in nodes or (bool(finding.nodes) and nodes.issuperset(finding.nodes))
 
