@@ -29,11 +29,14 @@ FIELDS = {
     "unsaved_changes",
     "unreachable",
     "details",
+    "problem",
+    "description",
+    "sentence",
 }
 COLLECTIONS = {"notes", "note_texts", "advice", "change_lines", "unsaved_changes", "unreachable", "details"}
 """The fields that hold several texts. Slicing them or looking up a key does not depend on any wording."""
 NAMES = {"title", "hint", "note", "advice", "reason", "why"}  # variables that hold a text
-PRINTABLE = {"step", "stage", "problem", "refusal", "change", "renewal"}
+PRINTABLE = {"step", "stage", "problem", "refusal", "change", "renewal", "finding"}
 """The names of objects whose `str()` is one of our texts."""
 KEYS = {"title", "step", "message"}  # keys of a journal entry that hold a text
 # Our functions that return a text.

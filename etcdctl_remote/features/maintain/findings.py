@@ -43,12 +43,12 @@ def about_renewal(plan: Plan) -> Iterator[Finding]:
         warnings = (note for note in plan.notes if isinstance(note, str) or note.kind != "fact")
         reasons = "".join(f"; {note}" for note in warnings)
         yield Finding(
-            "renewal-incomplete", f"the renewal is incomplete{reasons}", _after_repair("rotate-certs")
+            "renewal-incomplete", f"the renewal is incomplete{reasons}", _after_repair(run("rotate-certs"))
         )
 
 
-def _after_repair(task: str) -> Fix:
-    return by_hand("remove the cause").then(run(task))
+def _after_repair(fix: Fix) -> Fix:
+    return by_hand("remove the cause").then(fix)
 
 
 def about_certificates(report: CertReport, status: Status | None) -> Iterator[Finding]:
@@ -108,4 +108,4 @@ def about_backups(listings: Listings, *, backup_follows: bool) -> Iterator[Findi
 
 def _describe_late(listings: Listings, place: StoreListing) -> Finding:
     problem = f"{place.url} has no drilled backup of the last {age(listings.max_age)}"
-    return Finding("backup-late", problem, _after_repair("backup"))
+    return Finding("backup-late", problem, _after_repair(run("backup")))

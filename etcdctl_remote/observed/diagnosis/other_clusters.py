@@ -92,10 +92,11 @@ def describe_cloned_host(state: ClusterState, name: str) -> Finding | None:
     blank_command = " && ".join(
         ("systemctl disable --now etcd", *move_aside, f"rm -r {member_files}", "systemctl daemon-reload")
     )
-    task = "replace-node" if any(member.name == name for member in state.members) else "add-node"
+    is_listed = any(member.name == name for member in state.members)
+    join = run("replace-node", name=name) if is_listed else run("add-node", name=name)
     problem = f"is a copy of {marker.name}: it has the identity, keys and data of that member, and must never run as it"
     blank = on_host(name, f"sudo sh -c '{blank_command}'").remark("to blank it")
-    return Finding("cloned-host", problem, blank.then(run(task, name=name)))
+    return Finding("cloned-host", problem, blank.then(join))
 
 
 def describe_other_data(state: ClusterState, host: HostState) -> Finding | None:

@@ -14,7 +14,7 @@ import pytest
 from etcdctl_remote import scripts
 from etcdctl_remote.engine.rollout.restart_member import start_steps
 from etcdctl_remote.errors import CommandFailed, Failed, Refused
-from etcdctl_remote.observed.diagnosis.remedies import Remedy, wording_of
+from etcdctl_remote.observed.diagnosis.remedies import AttachedWording, wording_of
 from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.plan.step import Stage
@@ -74,10 +74,10 @@ def test_a_member_is_not_started_after_its_copy_has_failed(kind, verbs):
     assert host.container_verbs == verbs
 
 
-@pytest.mark.parametrize("remedy", [Remedy.START, Remedy.RESTART])
+@pytest.mark.parametrize("remedy", [AttachedWording.start, AttachedWording.restart])
 def test_advice_to_start_such_a_member_begins_with_a_backup(remedy):
-    assert wording_of(ATTACHED, one_host_state(ERASING)).say(remedy, "n1").startswith("run `backup` first")
-    assert "backup" not in wording_of(ATTACHED, one_host_state(STOPPED)).say(remedy, "n1")
+    assert str(remedy(wording_of(ATTACHED, one_host_state(ERASING)), "n1")).startswith("run `backup` first")
+    assert "backup" not in str(remedy(wording_of(ATTACHED, one_host_state(STOPPED)), "n1"))
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,7 @@
 """Scripts act on the codes in JSON. A code may be added here, but never changed or removed.
 
 The lists below are the promised codes. The tests collect the codes in use from the package's syntax trees, and compare.
-A *sentence* is a message with a code: `Coded("behind", "n2 is behind")`.
+A *sentence* is a message with a code: `Coded("behind", "n2 is behind")`, or a `Finding`.
 """
 
 from __future__ import annotations
@@ -82,6 +82,8 @@ CERTIFICATES = """
 differs from disk, differs from laptop, expired, expiring, missing, not loaded, not seen, not yet valid, ok,
 open key, refused, retired, revoked, unreadable, wrong issuer, wrong key, wrong names, wrong usages
 """
+WITH_OTHER_CODES = ("Exit", "Run")
+"""Their `code=` is an exit status, or is read from a journal."""
 
 
 @cache
@@ -101,10 +103,27 @@ def arguments(function: str, position: int) -> Iterator[str]:
                 yield from texts(call.args[position], module)
 
 
+def named_arguments(*names: str) -> Iterator[str]:
+    """Yield the strings that the package passes under these names, and the defaults of such parameters."""
+    for module in modules():
+        for call in find_all(module, ast.Call):
+            if name_of(call.func) not in WITH_OTHER_CODES:
+                given = (keyword.value for keyword in call.keywords if keyword.arg in names)
+                yield from (text for value in given for text in texts(value, module))
+        for signature in find_all(module, ast.arguments):
+            last_first = zip(reversed(signature.args), reversed(signature.defaults), strict=False)
+            for parameter, default in (
+                *last_first,
+                *zip(signature.kwonlyargs, signature.kw_defaults, strict=True),
+            ):
+                if default and parameter.arg in names:
+                    yield from filter(None, texts(default, module))
+
+
 def texts(value: ast.expr, module: ast.Module) -> Iterator[str]:
     """Yield the strings that an expression can have: a literal, both branches of `a if c else b`, or a variable's values.
 
-    A parameter and the code of a problem or a danger yield nothing, because their literals are found where they are written.
+    A parameter and the code of another object yield nothing, because their literals are found where they are written.
     """
     match value:
         case ast.Constant(value=str(text)):
@@ -115,7 +134,7 @@ def texts(value: ast.expr, module: ast.Module) -> Iterator[str]:
             for each in assigned_values(name, find_all(module, ast.Assign)):
                 yield from texts(each, module)
         case _:
-            assert ast.unparse(value) in ("problem.code", "danger.code"), "write the code out"
+            assert ast.unparse(value) in ("problem.code", "danger.code", "self.code"), "write the code out"
 
 
 def assigned_values(name: str, nodes: Iterable[ast.AST]) -> Iterator[ast.expr]:
@@ -130,11 +149,9 @@ def test_the_codes_of_errors_are_unchanged() -> None:
 
 
 def test_the_codes_of_risks_refusals_and_advice_are_unchanged() -> None:
-    assert {
-        *arguments("Coded", position=0),
-        *arguments("with_code", position=0),
-        *arguments("reports", position=0),
-    } == split_codes(SENTENCES)
+    functions = ("Coded", "Finding", "client_fault", "with_code", "reports")
+    codes = {code for function in functions for code in arguments(function, position=0)}
+    assert {*codes, *named_arguments("code", "other_code")} == split_codes(SENTENCES)
 
 
 def test_the_codes_of_dangers_and_their_kinds_are_unchanged() -> None:

@@ -44,4 +44,4 @@ def test_the_advice_follows_the_files_if_etcd_counts_no_keys(tmp_path, file, con
         flags["wal-dir"] = str(path.parent)
     member = AttachedMember(FoundEtcd(OUR_UNIT, flags), urlsplit("http://127.0.0.1:2379"), Access())
 
-    assert expected in first_identity(LocalHost("n1"), member, v3_keys=0).advice(ClusterState({}))
+    assert expected in first_identity(LocalHost("n1"), member, v3_keys=0).finding(ClusterState({})).advice

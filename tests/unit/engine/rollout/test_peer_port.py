@@ -107,4 +107,4 @@ def test_peer_port_change_is_refused_while_a_learner_exists(tmp_path: Path) -> N
     world.roster[world.member_id_on["n2"]].learner = True
     with pytest.raises(Refused) as caught:
         plan(desired, world.observe())
-    assert "`promote --name n2` first" in caught.value.hosts["n2"]
+    assert "run `promote --name n2`, then `deploy`" in caught.value.hosts["n2"]

@@ -41,7 +41,7 @@ from tests.simulation.membership import MembershipWorld, lose_data, membership_w
 from tests.unit.features.members.inventories import THREE_NODES
 from tests.unit.features.members.replacement_plans import plan_replacement, run_and_end_note
 
-FINISH_REMOVAL = "`remove-node --name n3` has not finished: run it again before you do anything else to n3"
+FINISH_REMOVAL = "`remove-node --name n3` has not finished; run it again before you do anything else to n3"
 
 STEPS_UNTIL_UNLISTED = 3
 """The number of steps until a removed follower is off the list: the note, the handover, the removal."""
@@ -197,7 +197,7 @@ def test_a_removal_that_was_given_up_is_not_advised_during_a_replacement(desired
     plan = plan_replacement(desired, world.observe(), "n2", by="")
     run(replace(plan, stages=plan.stages[:3]), world)  # up to the removal of the old member
     assert world.entry("n2") is None
-    assert pending_change.advice(desired.cluster, world.observe())["n2"].startswith(
+    assert pending_change.advice(desired.cluster, world.observe())["n2"].problem.startswith(
         "`replace-node --name n2`"
     )
 
@@ -232,7 +232,7 @@ def test_the_advice_names_both_nodes_of_a_replacement(tmp_path: Path) -> None:
     run(replace(plan, stages=plan.stages[:3]), world)  # the binaries, the note, the removal
     advice = pending_change.advice(wider.cluster, world.observe())
     assert list(advice) == ["n3", "n4"]
-    assert all(line.startswith("`replace-node --name n3 --with n4`") for line in advice.values())
+    assert all(each.problem.startswith("`replace-node --name n3 --with n4`") for each in advice.values())
 
 
 @pytest.mark.parametrize(

@@ -94,7 +94,7 @@ def test_unhealthy_member_with_correct_files_marks_the_plan_incomplete(tmp_path:
     assert not deploy_plan
     assert deploy_plan.incomplete is True  # the task fails, although it has nothing to do
     (note,) = deploy_plan.note_texts
-    assert note.startswith("n3 is running but unhealthy: context deadline exceeded. See `logs --node n3`")
+    assert note.startswith("n3 is running but unhealthy: context deadline exceeded; see `logs --node n3`")
 
     # If the plan has a step for another host, it is not marked as incomplete, but keeps the note.
     world.machines["n1"].paths.pop("/etc/etcd/etcdctl.env")

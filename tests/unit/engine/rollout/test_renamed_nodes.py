@@ -48,7 +48,7 @@ def test_renamed_node_is_reported_with_the_inventory_line_to_fix(tmp_path: Path)
     rows = {row.node: row for row in _rows(desired.cluster, state)}
     assert {name: row.fix for name, row in rows.items()} == {
         "n1": "",
-        "db2": f"its member is named n2: {advice}",
+        "db2": f"its member is named n2; {advice}",
         "n3": "",
     }
 
@@ -83,7 +83,7 @@ def test_status_reports_swapped_node_names(tmp_path: Path, monkeypatch: pytest.M
     desired, state = renamed_cluster(tmp_path, n2="n3", n3="n2")
     monkeypatch.setattr(Session, "observe", lambda self, *_: state)
     advice = status(fake_session(*map(CannedHost, state.hosts), spec=desired.cluster)).advice
-    assert [line.partition(":")[0] for line in advice if "swapped" in line] == [
+    assert [line.partition(";")[0] for line in advice if "swapped" in line] == [
         "n3 is member n2, not n3",
         "n2 is member n3, not n2",
     ]

@@ -251,7 +251,7 @@ def test_start_ends_a_half_swapped_restore_if_a_majority_serves(
     # What `status` advises.
     monkeypatch.setattr(Session, "observe", lambda self, *_: state)
     advice = status(fake_session(*map(CannedHost, state.hosts), spec=deployment.cluster)).advice
-    assert "has not finished: run `start` to end it" in advice[0]
+    assert "has not finished; run `start` to end it" in advice[0]
     assert not any("replace-node" in line for line in advice)
     assert "n3 has other data than the running cluster" in advice
 

@@ -82,7 +82,7 @@ def try_endpoint(url, **options):
 )
 def test_an_endpoint_that_may_be_a_proxy_is_reported_and_not_tried(url):
     fault, dialled = try_endpoint(url)
-    assert fault.problem.code == "foreign-endpoint"
+    assert fault.code == "foreign-endpoint"
     assert not fault.basis.is_decisive  # so it is only a warning
     assert dialled == []
 
@@ -118,7 +118,7 @@ def test_a_name_that_resolves_slowly_is_only_a_warning():
 
 def test_a_member_is_tried_at_the_address_of_its_name():
     fault, dialled = try_endpoint("https://n1.example:2379")
-    assert (fault.problem.code, dialled) == ("client-port-closed", ["10.0.0.1:2379"])
+    assert (fault.code, dialled) == ("client-port-closed", ["10.0.0.1:2379"])
 
 
 @runs("applications/host")

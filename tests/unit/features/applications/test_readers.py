@@ -18,6 +18,7 @@ from etcdctl_remote.features.applications.settings import BadSettings, NotJudged
 from etcdctl_remote.features.applications.tls_files import read_tls_files
 from etcdctl_remote.observed.host.owners_files import Reader
 from etcdctl_remote.values import untrusted
+from etcdctl_remote.values.finding import Clue
 from tests.matrix.mistakes.certificates import Certificate, key_pem, new_key
 from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
@@ -265,9 +266,9 @@ def test_a_key_that_was_pasted_for_its_path_is_not_shown(tmp_path):
         tmp_path, json.dumps({"etcd3": {"host": "a", "cacert": "c.pem", "cert": "c.pem", "key": key}})
     )
     fault = read_tls_files(files_of(tmp_path), settings).fault
-    assert (fault.problem, str(fault.setting)) == (
+    assert (fault.problem, fault.evidence) == (
         "Patroni cannot read a text that is no path: it does not exist",
-        "etcd3.key   (p.yml:1)",
+        (Clue("setting", "etcd3.key   (p.yml:1)"),),
     )
 
 

@@ -119,9 +119,9 @@ def test_an_intermediate_ca_is_enough_for_go_and_a_warning_for_python():
 
 
 def test_a_move_to_v3_is_advised_only_if_no_member_may_serve_v2():
-    assert first_fault(member(), member(), api=Api.V2).fix == "rename that section to etcd3:"
+    assert str(first_fault(member(), member(), api=Api.V2).fix) == "rename that section to etcd3:"
     for other in (ApiState.ANSWERS, ApiState.UNTRIED, ApiState.FAILS):
-        assert "etcd3" not in first_fault(member(), member(v2=other), api=Api.V2).fix
+        assert "etcd3" not in str(first_fault(member(), member(v2=other), api=Api.V2).fix)
 
 
 def test_with_auth_the_gateway_needs_a_password_and_a_certificate_without_a_name():

@@ -103,7 +103,7 @@ def test_health_fails_and_status_shows_the_revisions(with_empty_n3):
     assert [each.healthy for each in with_empty_n3.health().endpoints] == [True, True, False]
     status = with_empty_n3.status()
     assert (status.state, status.unhealthy) == ("degraded", ("n3",))
-    assert "(revision 5 on n1, 5 on n2, 1 on n3): run `compare`" in status.advice[0]
+    assert "(revision 5 on n1, 5 on n2, 1 on n3); run `compare`" in status.advice[0]
 
 
 def test_a_gap_fails_any_change_but_a_repair_only_if_it_started_that_member(with_empty_n3):

@@ -21,7 +21,7 @@ def test_status_of_blank_hosts_points_to_existing_backups_first(tmp_path: Path) 
     # Save a backup. The default manifest has the date that is asserted below.
     store(Folder(tmp_path / "backups"), manifest())
     first = status(fake_session(blank, spec=spec)).advice[0]
-    assert f"{tmp_path}/backups has backups of demo, the newest from 2026-12-20 10:15 UTC: " in first
+    assert f"{tmp_path}/backups has backups of demo, the newest from 2026-12-20 10:15 UTC; " in first
     assert "`restore --from latest`" in first
 
 

@@ -64,7 +64,7 @@ def test_nodes_not_yet_added_do_not_prevent_starting_the_members(
 
     # `status` and `deploy` both advise `start`.
     advice = status(desired.cluster, state, {}).advice
-    assert advice[0] == "no member responds: run `start`"
+    assert advice[0] == "no member responds; run `start`"
     with pytest.raises(Refused) as caught:
         deploy_planner.plan(desired, state)
     assert caught.value.hint == "run `start`"
@@ -190,7 +190,7 @@ def test_a_running_member_without_its_data_still_votes(tmp_path: Path) -> None:
     assert plan.incomplete
     advice = status(desired.cluster, without_quorum, {}).advice
     assert advice[0].startswith("n1 is running, but ")
-    assert advice[-1].endswith("See `logs --node n3`, then run `start`")
+    assert advice[-1].endswith("; see `logs --node n3`, then run `start`")
 
 
 def test_start_is_incomplete_if_a_running_member_is_unhealthy(tmp_path: Path) -> None:
@@ -202,7 +202,7 @@ def test_start_is_incomplete_if_a_running_member_is_unhealthy(tmp_path: Path) ->
     assert plan.left_out == ()
     assert plan.incomplete
     assert plan.note_texts[0].startswith(
-        "n3 is running but unhealthy: etcd does not respond (active). See `logs"
+        "n3 is running but unhealthy: etcd does not respond (active); see `logs"
     )
 
 

@@ -118,7 +118,7 @@ def test_a_run_that_is_killed_at_any_step_is_finished_by_the_next(desired, world
         killed.write("meanwhile")
         if killed.roster != world.roster:  # the killed run has changed the member list
             advice = pending_change.advice(desired.cluster, killed.observe())
-            assert "`replace-node --name n1` has not finished" in advice["n1"]
+            assert "`replace-node --name n1` has not finished" in advice["n1"].problem
         rejoin(desired, killed, allow="serves-alone")
         assert_rejoined(world, killed)
 
@@ -160,8 +160,8 @@ def test_another_host_is_refused(desired, world):
 
 def test_beside_a_majority_a_member_that_serves_alone_is_advised_to_rejoin(desired, world):
     start_n1_empty(world)
-    (finding,) = diagnose(replace(desired.cluster, managed=False), world.observe())
-    assert "Run `replace-node --name n1`" in finding.advice
+    (diagnosis,) = diagnose(replace(desired.cluster, managed=False), world.observe())
+    assert "Run `replace-node --name n1`" in diagnosis.finding.advice
 
 
 def test_no_member_is_removed_whose_settings_have_another_peer_url(desired, world, monkeypatch):

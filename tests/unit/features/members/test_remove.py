@@ -338,7 +338,7 @@ def test_every_member_is_listed_with_its_role_and_a_fix(tmp_path: Path) -> None:
     assert "`readdress`" in rows["n4"].fix
     assert (
         rows["n5"].fix
-        == "n5 is in the inventory but not in the member list: run `add-node --name n5` to add it"
+        == "n5 is in the inventory but not in the member list; run `add-node --name n5` to add it"
     )
     assert "`remove-node --name 77`" in rows["77"].fix
 

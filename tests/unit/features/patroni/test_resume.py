@@ -115,14 +115,14 @@ def test_newer_wal_counts_more_than_the_record():
     ("members", "reason", "primary"),
     [
         ({"a": member(wal=1), "b": member()}, "takes no writes", "--candidate b`"),
-        ({"a": member()}, "b did not report", "names is b."),
-        ({"a": member(), "b": member(wal=None)}, "on b reports no WAL", "names is b."),
-        ({"a": member("primary"), "b": member("primary")}, "a, b all run as primaries", "names is b."),
+        ({"a": member()}, "b did not report", "names is b; "),
+        ({"a": member(), "b": member(wal=None)}, "on b reports no WAL", "names is b; "),
+        ({"a": member("primary"), "b": member("primary")}, "a, b all run as primaries", "names is b; "),
         ({"b": member(timeline=3)}, "a did not report", "the server that began timeline 3"),
     ],
 )
 def test_the_advice_gives_the_reason_and_the_last_primary(members, reason, primary):
-    advice = describe(scope_of(members), B_LED)
+    advice = describe(scope_of(members), B_LED, "Patroni is paused").sentence
     first_step = "stop PostgreSQL on all but one" if "primaries" in reason else "`start`"
     for words in (reason, primary, first_step):
         assert words in advice

@@ -16,7 +16,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.engine.rollout.restore_state import advice
+from etcdctl_remote.engine.rollout.restore_state import unfinished
 from etcdctl_remote.engine.session.consent import Consent
 from etcdctl_remote.errors import Failed, Problem, Refused
 from etcdctl_remote.features.recovery import revisions
@@ -162,7 +162,7 @@ def test_a_rerun_restores_again_if_the_restored_data_was_lost_before_the_ending(
 def test_repairs_may_run_while_only_the_ending_of_a_restore_is_missing(operator):
     operator.kill_before("Record that the task has finished", Operator.restore)
     operator.restart()
-    assert "Run `start`" in advice(operator.note())
+    assert "Run `start`" in unfinished(operator.note()).advice
     operator.start()
     operator.assert_serves("first")
 
@@ -296,7 +296,7 @@ def test_a_killed_undo_by_renames_is_reported_as_an_undo(operator, monkeypatch, 
     operator.kill_before(title, Operator.undo)
     note = operator.note()
     assert str(note).startswith("the undo of the restore")
-    assert "`restore --undo` to finish it" in advice(note)
+    assert "`restore --undo` to finish it" in unfinished(note).advice
 
     # Both `start` and another undo end it.
     started = operator.copy()

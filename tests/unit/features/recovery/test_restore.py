@@ -21,7 +21,7 @@ import pytest
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.rollout import pending_change
 from etcdctl_remote.engine.rollout.restore_state import (
-    advice,
+    unfinished,
     unfinished_note,
 )
 from etcdctl_remote.errors import Refused
@@ -176,8 +176,8 @@ def test_interrupted_undo_is_reported_with_advice_to_rerun_undo(tmp_path: Path) 
         undo_has_begun = last_restore and last_restore.undo_cluster_id
         if undo_has_begun and not state.has_quorum:
             assert str(last_restore).startswith("the undo of the restore that started on")
-            assert "run `restore --undo` to finish it" in advice(last_restore)
-            assert "`restore` again" not in advice(last_restore)
+            assert "run `restore --undo` to finish it" in unfinished(last_restore).advice
+            assert "`restore` again" not in unfinished(last_restore).advice
             unfinished_undos += 1
     assert unfinished_undos
 

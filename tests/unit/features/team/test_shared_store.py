@@ -223,7 +223,7 @@ def test_a_ca_replacement_is_incomplete_only_if_begun_before_a_colleague_was_rem
 
     # A colleague who is removed after the start has had the new CA's key. So another replacement is left to do.
     assert bool(session.ui.work_left) is not removed_first
-    assert NOT_LOCKED_OUT in first.warnings
+    assert NOT_LOCKED_OUT.sentence in first.warnings
     later = first.session()
     assert later.found_unfinished is not removed_first
     assert unfinished_changes(later, ClusterState({})) == ([] if removed_first else [NOT_LOCKED_OUT])

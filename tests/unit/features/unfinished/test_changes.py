@@ -59,14 +59,14 @@ def after_disaster(operator, monkeypatch):
 
 def changes_by_code(deployment):
     state = deployment.world.observe()
-    return {change.code: change for change in unfinished_changes(deployment.session(), state)}
+    return {change.code: change.sentence for change in unfinished_changes(deployment.session(), state)}
 
 
 def test_a_paused_upgrade_is_listed_until_it_is_finished(deploy_release):
     deployment = deploy_release(str(OLD))
     upgrade(deployment, NEW, pause=True)
     assert has_traces(deployment.cluster, deployment.world.observe())
-    assert f"): `upgrade --to {NEW}`" in changes_by_code(deployment)["mixed-versions"]
+    assert f"); run `upgrade --to {NEW}`" in changes_by_code(deployment)["mixed-versions"]
     deployment.world.stop("n1")
     assert "once all members are healthy again" in changes_by_code(deployment)["mixed-versions"]
     deployment.world.start("n1")

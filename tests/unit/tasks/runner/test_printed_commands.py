@@ -1,7 +1,7 @@
 """Every command in every message runs as printed, and on the cluster that the message is about.
 
-The test collects the commands from the strings in the source, fills in sample values, and runs each task up to the point
-where it would contact a host. Exit code 2 then means that the command is wrong.
+The test collects the commands from the strings and the fixes in the source, fills in sample values, and runs each task up
+to the point where it would contact a host. Exit code 2 then means that the command is wrong.
 """
 
 import ast
@@ -24,6 +24,7 @@ from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.tasks import lab, namespace
 from etcdctl_remote.tasks.command_line.rewriting import rewrite_words
 from etcdctl_remote.tasks.runner import open_session
+from etcdctl_remote.values.commands import TaskCall
 from tests import exit_codes
 from tests.unit import program
 from tests.unit.syntax import find_all, tree_of
@@ -68,6 +69,12 @@ OWN_SAMPLES = {
     "move-leader": {"--to": "n2"},
     "certs.issue": {"--name": "billing"},
 }
+# The tasks that `run(…)` can get where it does not write one out, by its argument.
+COMPUTED_TASKS = {
+    "data_loss.task_to_join(host)": ("add-node", "replace-node"),
+    "mending_task(session.cluster)": ("deploy", "backup.schedule"),
+    "note.task": ("recover",),  # only its note has a source that is a node
+}
 RECIPIENT = pyrage.x25519.Identity.generate().to_public()
 INVENTORY = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 10.0.0.1, n2: 10.0.0.2, n3: 10.0.0.3}\n'
 
@@ -85,19 +92,53 @@ def texts(source):
 
 
 @cache
+def sources():
+    paths = sorted((program.ROOT / "etcdctl_remote").rglob("*.py"))
+    return {path.relative_to(program.ROOT): path.read_text("utf-8") for path in paths}
+
+
+@cache
 def messages():
     """List the place, as FILE:LINE, and the text of every string in the source."""
-    paths = sorted((program.ROOT / "etcdctl_remote").rglob("*.py"))
-    return [
-        (f"{path.relative_to(program.ROOT)}:{line}", text)
-        for path in paths
-        for line, text in texts(path.read_text("utf-8"))
-    ]
+    return [(f"{path}:{line}", text) for path, source in sources().items() for line, text in texts(source)]
+
+
+def fix_calls(source):
+    """Yield each call of `run` or `see` of `values/fix.py` in a module."""
+    tree = tree_of(source)
+    imports = (node for node in find_all(tree, ast.ImportFrom) if (node.module or "").split(".")[-1] == "fix")
+    names = {
+        alias.asname or alias.name for node in imports for alias in node.names if alias.name in ("run", "see")
+    }
+    yield from (
+        call for call in find_all(tree, ast.Call) if isinstance(call.func, ast.Name) and call.func.id in names
+    )
+
+
+def commands_of(call):
+    """Yield the command of a `run(…)` or `see(…)` for each task that it can name, with `…` for a computed value."""
+    (task,) = call.args
+    tasks = [task.value] if isinstance(task, ast.Constant) else COMPUTED_TASKS[ast.unparse(task)]
+    flags = {
+        flag.arg: flag.value.value if isinstance(flag.value, ast.Constant) else VALUE
+        for flag in call.keywords
+    }
+    for name in tasks:
+        yield re.sub(r"\{\w*\}", VALUE, str(TaskCall.of(name, **flags)))
+
+
+def commands_in_fixes():
+    """Yield the place and the text of each command that is a step of a fix."""
+    for path, source in sources().items():
+        for call in fix_calls(source):
+            yield from ((f"{path}:{call.lineno}", command) for command in commands_of(call))
 
 
 def printed_commands():
-    """Map each command to its places in the source. A command is in backticks, or is a string that is quoted later."""
+    """Map each command to its places in the source. It is in a fix, in backticks, or a string that is quoted later."""
     places = {}
+    for place, command in commands_in_fixes():
+        places.setdefault(command, []).append(place)
     for place, text in messages():
         # A string that is nothing but a command with flags, such as `restore --undo`.
         whole = [text] if re.fullmatch(r"[a-z.-]+ --[^`,:]*", text) else []
@@ -173,6 +214,17 @@ def test_every_printed_command_passes_the_parser_and_its_tasks_checks(capsys):
         capsys.readouterr()
         Path("new.yaml").unlink(missing_ok=True)
     assert not wrong, "\n".join(wrong)
+
+
+def test_the_commands_of_a_fix_are_collected_with_their_flags():
+    source = (
+        "from ..values.fix import run, see\n"
+        'run("restore", from_=copy.name, foreign=True).then(see("logs", level="warn"))\n'
+        'host.run("uptime")'
+    )
+    commands = {command for call in fix_calls(source) for command in commands_of(call)}
+    assert commands == {f"restore --from '{VALUE}' --foreign", "logs --level warn"}
+    assert "rotate-certs --ca" in {command for _, command in commands_in_fixes()}
 
 
 @pytest.mark.usefixtures("offline")

@@ -123,7 +123,7 @@ def test_a_unit_that_has_lost_its_settings_is_not_offered_for_a_start():
     etcd = find(unit("/usr/bin/etcd"), run_by="store.service", data_dir="/d")
     assert (etcd.runner.key, etcd.data) == ("store.service", "/d")
     # `overrides` lists what forbids the next start.
-    assert "its settings are unknown" in next(overrides(etcd)).symptom
+    assert "its settings are unknown" in next(overrides(etcd)).problem
 
 
 def test_a_unit_without_settings_is_found_if_nothing_else_is():

@@ -30,14 +30,14 @@ def test_a_backup_that_kubelet_runs_gives_the_members_settings():
     etcd = pod_beside(manifest(), "--max-wals=9")
     assert (etcd.pid, "max-wals" in etcd.flags, etcd.runner.key) == (ETCD_PID, False, KUBEADM_MANIFEST)
     (obstacle,) = overrides(etcd)
-    assert obstacle.symptom.startswith(f"kubelet runs the stray manifest {BACKUP}")
-    assert "differ in --max-wals" in obstacle.symptom
-    assert "one host at a time" in obstacle.fix
+    assert obstacle.problem.startswith(f"kubelet runs the stray manifest {BACKUP}")
+    assert "differ in --max-wals" in obstacle.problem
+    assert "one host at a time" in str(obstacle.fix)
 
 
 def test_an_equal_copy_is_only_moved_away():
     (obstacle,) = overrides(pod_beside(manifest()))
-    assert obstacle.fix == f"run `sudo mv -b {BACKUP} /root/` on that host"
+    assert str(obstacle.fix) == f"run `sudo mv -b {BACKUP} /root/` on that host"
 
 
 @pytest.mark.parametrize("other", [manifest(name="etcd-events"), "name: etcd: {"])
@@ -61,7 +61,7 @@ def test_a_unit_that_fails_on_the_data_of_the_running_etcd_is_named(shown, data,
     symptom = (
         f"etcd.service fails beside process {ETCD_PID}, which store.service has started on the same data"
     )
-    assert [obstacle.symptom for obstacle in overrides(etcd)] == [symptom] * is_rival
+    assert [obstacle.problem for obstacle in overrides(etcd)] == [symptom] * is_rival
 
 
 @pytest.mark.parametrize(

@@ -129,7 +129,7 @@ def test_cleared_unit_key_is_refused_only_if_it_guards_the_members_data(
     if guards:
         with pytest.raises(Refused) as caught:
             plan(desired, state)
-        assert f"without its data: remove the empty setting /mine.conf:{key}=" in caught.value.hosts["n2"]
+        assert f"without its data; remove the empty setting /mine.conf:{key}=" in caught.value.hosts["n2"]
     else:
         # Nothing is refused, and at most n2 has something to do.
         assert {step.host for step in plan(desired, state).steps} <= {"n2"}

@@ -123,7 +123,7 @@ def test_refuses_a_wiped_member(tmp_path: Path) -> None:
     world = deployed_world(desired)
     world.machines["n2"].log = None
     world.stop("n2")
-    assert "mount it. Otherwise replace it with `replace-node" in deploy_refusal(desired, world).hosts["n2"]
+    assert "mount it. Otherwise, run `replace-node" in deploy_refusal(desired, world).hosts["n2"]
 
 
 @pytest.mark.parametrize(
@@ -147,7 +147,8 @@ def test_without_a_quorum_the_advice_is_to_regain_the_quorum_first(
     reasons = deploy_refusal(desired, world).hosts
     assert set(reasons) == set(wiped)
     assert all(
-        f"mount it. Otherwise get the quorum back first: run {advice}" in line for line in reasons.values()
+        f"mount it. Otherwise, to get the quorum back first, run {advice}" in line
+        for line in reasons.values()
     )
 
 
@@ -186,7 +187,7 @@ def test_refuses_a_host_that_was_reinstalled(tmp_path: Path) -> None:
     world = deployed_world(desired)
     world.machines["n2"] = Machine("n2", world.machines["n2"].peer)
     world.settle()
-    assert "mount it. Otherwise replace it with `replace-node" in deploy_refusal(desired, world).hosts["n2"]
+    assert "mount it. Otherwise, run `replace-node" in deploy_refusal(desired, world).hosts["n2"]
 
 
 def test_refuses_foreign_data(tmp_path: Path) -> None:

@@ -74,7 +74,8 @@ def test_refuses_half_an_upgrade_by_hand(tmp_path: Path, version: str, refused_h
         plan(desired, replace(state, hosts=hosts))
     assert set(caught.value.hosts) == refused_hosts
     assert all(
-        "members run 3.6.14 and 3.7.1; `upgrade --to 3.7.1` (or `downgrade --to 3.6`) brings all" in reason
+        "members run 3.6.14 and 3.7.1; run `upgrade --to 3.7.1`, or `downgrade --to 3.6` to bring all"
+        in reason
         for reason in caught.value.hosts.values()
     )
 

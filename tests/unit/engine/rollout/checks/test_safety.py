@@ -20,6 +20,8 @@ from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.observed.diagnosis.other_clusters import inventory_cluster_id
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.pki.store import Store
+from etcdctl_remote.values.finding import Finding
+from etcdctl_remote.values.fix import by_hand
 from tests.simulation.builders import blank_world, deployed_world, desired_cluster, with_host
 from tests.simulation.cluster import IDENTITY
 from tests.unit.engine.rollout.refusals import deploy_refusal, with_release
@@ -42,10 +44,9 @@ def test_unreachable_hosts_are_refused_with_their_reasons() -> None:
     assert caught.value.hosts == {"n2": "no route to host"}
 
     reasons = {"n1": "sudo asks", "n2": "sudo asks"}
+    hints = {name: Finding("sudo", why, by_hand("allow NOPASSWD")) for name, why in reasons.items()}
     with pytest.raises(Unreachable) as caught:
-        refuse_unreachable(
-            ClusterState({}, unreachable=reasons, hints=dict.fromkeys(reasons, "allow NOPASSWD"))
-        )
+        refuse_unreachable(ClusterState({}, unreachable=reasons, hints=hints))
     assert caught.value.hint == "allow NOPASSWD"
 
 

@@ -29,7 +29,8 @@ from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd, StopEtcd
 from etcdctl_remote.values.basis import UNCONFIRMED, Basis
-from etcdctl_remote.values.codes import Coded
+from etcdctl_remote.values.finding import Finding
+from etcdctl_remote.values.fix import by_hand
 from tests import exit_codes
 from tests.simulation.fake_hosts import CannedHost, fake_session
 
@@ -101,8 +102,15 @@ def test_no_links_are_probed_while_all_running_members_are_healthy() -> None:
 
 def session_with_cause(monkeypatch, basis):
     """Make every test of connections find n1's peer port closed. Return a session, and the list of its warnings."""
-    symptom = Coded("no-peer-link", "port 2380 of n1 is closed")
-    cause = ConnectionCause("n1", "port", symptom, "open it", basis, victims=frozenset({"n1"}))
+    cause = Finding(
+        "no-peer-link",
+        "port 2380 of n1 is closed",
+        by_hand("open it"),
+        nodes=("n1",),
+        basis=basis,
+        topic="port",
+        victims=frozenset({"n1"}),
+    )
     monkeypatch.setattr(connectivity, "follow_connections", lambda *_, sides: Connectivity(causes=(cause,)))
     warnings = []
     return replace(fake_session(CannedHost("n1")), ui=UserInterface(warn=warnings.append)), warnings
@@ -143,4 +151,4 @@ def test_a_stop_is_not_tested(monkeypatch):
 def test_an_inference_warns_and_does_not_refuse(monkeypatch):
     session, warnings = session_with_cause(monkeypatch, Basis.INFERRED)
     refuse_unreachable_peers(session, cluster(), plan_of(RestartEtcd("n1")))
-    assert warnings == [f"port 2380 of n1 is closed. {UNCONFIRMED}. Open it"]
+    assert warnings == [f"port 2380 of n1 is closed. {UNCONFIRMED}; open it"]
