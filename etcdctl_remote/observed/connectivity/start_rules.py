@@ -30,6 +30,7 @@ _PARAPHRASES = {
     "max-request-bytes": "request is too large",
     "auto-compaction-retention": "CompactionRetention",
     "cipher-suites": "cipher suite",
+    "log-level": "unrecognized level",
 }
 """What etcd logs about a setting without naming it or its value."""
 
@@ -167,14 +168,16 @@ def _rejected_setting(evidence: ConnectionEvidence, member: MemberFacts) -> Find
 
 def mentioned_flags(setup: MemberSetup, text: str) -> list[str]:
     """Find the flags that a message mentions: by their name, their variable, or a paraphrase."""
-    return [flag for flag in settings.flags() if re.search(_spellings(flag, setup), text)]
+    flags = {**settings.flags(), **setup.flags}  # the member may have one that no etcd knows
+    return [flag for flag in flags if re.search(_spellings(flag, setup), text)]
 
 
 def _spellings(flag: str, setup: MemberSetup) -> str:
     """Build the pattern for a flag's name. A plain word, such as `name`, counts only with its dashes."""
-    names = [f"--?{flag}", f"ETCD_{flag.upper().replace('-', '_')}"]
+    name = re.escape(flag)
+    names = [f"--?{name}", f"ETCD_{re.escape(flag.upper().replace('-', '_'))}"]
     if "-" in flag and flag in setup.flags:
-        names.append(f"{flag}(?!=)")  # with `=`, it is a field that every such line has
+        names.append(f"{name}(?!=)")  # with `=`, it is a field that every such line has
     pattern = rf"(?<![\w-])(?:{'|'.join(names)})(?![\w-])"
     return f"{pattern}|{_PARAPHRASES[flag]}" if flag in _PARAPHRASES and flag in setup.flags else pattern
 

@@ -52,7 +52,7 @@ def _first_of_each_topic(findings: Iterable[Finding]) -> Iterator[Finding]:
     shown: set[tuple[str, str]] = set()
     for finding in findings:
         topics = {(node, finding.topic) for node in finding.nodes if finding.topic}
-        if not (topics and shown.issuperset(topics)):
+        if finding.layer is Layer.DATA or not (topics and shown.issuperset(topics)):
             yield finding
         shown |= topics
 
