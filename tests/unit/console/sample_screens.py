@@ -63,8 +63,8 @@ from etcdctl_remote.plan.quorum_gate import Act, Verdict
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from etcdctl_remote.remote.runners import KUBEADM_MANIFEST, StaticPod
-from etcdctl_remote.values.codes import Coded
-from etcdctl_remote.values.finding import Layer
+from etcdctl_remote.values.finding import Finding, Layer
+from etcdctl_remote.values.fix import run
 from tests.unit.features.adoption.installations import installation
 from tests.unit.features.backups.stored.manifests import NOW, manifest
 from tests.unit.observed.certificates.certificate_states import generation
@@ -137,7 +137,7 @@ def _status(sample):
         )
         for node in sample.good
     ]
-    findings = tuple(seen_findings(Layer.MEMBER, [Coded("unhealthy", sample.error)], sample.bad))
+    findings = (Finding("unhealthy", sample.error, nodes=(sample.bad,)),)
     status = Status(
         sample.cluster,
         cluster_id=ID,
@@ -226,7 +226,14 @@ def _members(sample):
         sample.nodes,
     )
 
-    alarm = Alarm("CORRUPT", member=ID, node=sample.bad, who=sample.bad, fix=fix)
+    alarm = Alarm(
+        "CORRUPT",
+        member=ID,
+        node=sample.bad,
+        who=sample.bad,
+        effect="it has lost its data",
+        fix=run("replace-node", name=sample.bad),
+    )
     yield "alarms", alarms.alarms_table(Alarms(sample.cluster, (alarm,), known=True)), [sample.bad]
 
     views = (MemberView(sample.bad, live=False, cut=frozenset(sample.good)), *map(MemberView, sample.good))
@@ -271,7 +278,7 @@ def _backups(sample):
     timer = Schedule(sample.nodes)
     yield "backup.list", backup_list.BackupsView(_listings(sample)), [backup.name]
 
-    found = seen_findings(Layer.WARNING, [Coded("backup-late", "there is no drilled backup: run `backup`")])
+    found = [Finding("backup-late", "there is no drilled backup", run("backup"), layer=Layer.WARNING)]
     yield (
         "maintain",
         report_text(Report(sample.cluster, dry_run=False, findings=found), Commands()),

@@ -133,7 +133,7 @@ ETCD: list[tuple[str, Sequence[str], str, str]] = [
             )
         ],
         "/var/lib/etcd",
-        "etcd:etcd 0700",
+        "check `namei -l /var/lib/etcd` on n1, and give etcd's user access",
     ),
     (
         "missing certificate",
@@ -393,7 +393,7 @@ SYSTEMD: list[tuple[str, Sequence[str], str, str]] = [
         "user",
         ["etcd.service: Main process exited, code=exited, status=217/USER"],
         "systemd cannot run etcd",
-        "mend what systemd names",
+        "",
     ),
     (
         "a directory of the unit",
@@ -416,7 +416,7 @@ SYSTEMD: list[tuple[str, Sequence[str], str, str]] = [
             "Assertion failed for etcd.service - etcd member n1 of cluster pre.",
         ],
         "systemd cannot run etcd",
-        "mend what systemd names",
+        "",
     ),
     ("killed", ["etcd.service: Main process exited, code=killed, status=9/KILL"], "SIGKILL", "dmesg"),
     ("oom", ["etcd.service: Failed with result 'oom-kill'."], "out of memory", "more memory"),

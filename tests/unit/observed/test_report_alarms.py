@@ -26,7 +26,7 @@ def test_alarm_is_shown_only_on_the_member_that_raised_it(space: str) -> None:
     assert [row.alarms for row in report.members] == [(), ("NOSPACE",), ()]
     assert {row.error for row in report.members} == {""}
     (advice,) = report.advice
-    assert advice.startswith("n2 raised NOSPACE: the cluster rejects writes. Run `alarms.resolve`")
+    assert advice.startswith("n2 raised NOSPACE: the cluster rejects writes; run `alarms.resolve`")
 
 
 def test_corrupt_alarm_gets_advice_to_compare_the_data() -> None:
@@ -43,7 +43,7 @@ def test_alarm_without_a_member_is_reported_for_the_cluster() -> None:
     assert {row.alarms for row in report.members} == {()}
     (line,) = report.advice
     assert line.startswith("the cluster raised CORRUPT")
-    assert "`alarms.resolve` to compare them and see what to do" in line
+    assert "`alarms.resolve` to compare the members and find the one with wrong data" in line
 
 
 def test_alarm_of_a_removed_member_is_reported() -> None:
@@ -67,7 +67,7 @@ def test_a_down_member_keeps_its_alarm() -> None:
 
 @pytest.mark.parametrize(
     ("in_use", "fix"),
-    [(10 * 1024**2, "`defrag`"), (1900 * 1024**2, "`compact --revision 5`, then run `defrag`")],
+    [(10 * 1024**2, "`defrag`"), (1900 * 1024**2, "`compact --revision 5`, then `defrag`")],
 )
 def test_nearly_full_database_is_reported_with_advice(in_use: int, fix: str) -> None:
     """The quota applies to the file's size, and a defragmentation reclaims the free pages in it."""

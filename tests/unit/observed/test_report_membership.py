@@ -45,11 +45,11 @@ def test_unstarted_member_gets_advice_to_deploy_or_add_node() -> None:
         members = (*LIST[:2], Member(id, name="", peer_urls=(url,), client_urls=()))
         hosts = {name: replace(serving_host(name, members), installed=installed) for name in ("n1", "n2")}
         (line,) = status_of({**hosts, "n3": HostState("n3")}).advice
-        assert line.startswith(f"n3 is in the member list but never started: {fix}")
+        assert line.startswith(f"n3 is in the member list but never started; {fix}")
 
         # With data on its host, the advice is always `deploy`.
         begun = status_of({**hosts, "n3": HostState("n3", installed=installed, data=Data.MEMBER)}).advice
-        assert begun == ("n3 is in the member list but never started: run `deploy`",)
+        assert begun == ("n3 is in the member list but never started; run `deploy`",)
 
 
 def test_members_without_a_node_are_shown() -> None:
@@ -60,9 +60,9 @@ def test_members_without_a_node_are_shown() -> None:
     )
     assert report.tolerates == 0
     assert report.advice == (
-        "member a4: n4 at https://10.0.0.14:2380 is not in the inventory. Add it to the inventory, or run "
+        "member a4: n4 at https://10.0.0.14:2380 is not in the inventory; add it to the inventory, or run "
         "`remove-node --name n4`",
-        "4 voters tolerate no more failures than 3: add another node to the inventory, then run `add-node`",
+        "4 voters tolerate no more failures than 3; add another node to the inventory, then run `add-node`",
     )
 
 
@@ -75,7 +75,7 @@ def test_node_outside_the_member_list_gets_advice_to_add_node() -> None:
     report = status_of({**healthy_hosts(), "n4": HostState("n4")}, cluster=cluster_spec(*NAMES, "n4"))
     assert report.members[3].role == "not a member"
     assert (
-        "n4 is in the inventory but not in the member list: run `add-node --name n4` to add it"
+        "n4 is in the inventory but not in the member list; run `add-node --name n4` to add it"
         in report.advice
     )
 
@@ -85,7 +85,7 @@ def test_former_member_with_a_marker_gets_advice_to_replace_node() -> None:
     former = HostState("n4", marker=Marker("demo", cluster_id=1, member_id=4, name="n4"), data=Data.ABSENT)
     report = status_of({**healthy_hosts(), "n4": former}, cluster=cluster_spec(*NAMES, "n4"))
     assert (
-        "n4 is in the inventory but not in the member list: run `replace-node --name n4` to add it"
+        "n4 is in the inventory but not in the member list; run `replace-node --name n4` to add it"
         in report.advice
     )
 
@@ -104,7 +104,7 @@ def test_learners_and_unstarted_members_are_shown_with_their_roles() -> None:
         (0xA2, "learner"),
         (0xA3, "unstarted"),
     ]
-    assert "n3 is in the member list but never started: run `deploy`" in report.advice[0]
+    assert "n3 is in the member list but never started; run `deploy`" in report.advice[0]
 
 
 def test_stopped_node_with_an_interface_is_matched_to_its_member() -> None:

@@ -17,6 +17,8 @@ from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.member.member_state import NO_LEADER
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
+from etcdctl_remote.values.finding import Finding
+from etcdctl_remote.values.fix import on_host
 from tests.unit.observed.host_states import (
     HANGING_HOST,
     NAMES,
@@ -52,9 +54,10 @@ def test_an_unreachable_host_is_not_called_down() -> None:
 def test_changed_host_key_gets_its_own_advice_instead_of_replace_node() -> None:
     hosts = healthy_hosts()
     del hosts["n3"]
-    state = ClusterState(hosts, {"n3": "its key has changed"}, hints={"n3": "`ssh-keygen -R n3`"})
+    hint = Finding("unreachable", "its key has changed", on_host("", "ssh-keygen -R n3"))
+    state = ClusterState(hosts, {"n3": "its key has changed"}, hints={"n3": hint})
     (line,) = status(cluster_spec(), state, {}).advice
-    assert line == "the state of n3 is unknown: its key has changed; `ssh-keygen -R n3`"
+    assert line == "the state of n3 is unknown: its key has changed; run `ssh-keygen -R n3`"
 
 
 def test_a_stopped_member_is_down() -> None:
@@ -65,7 +68,7 @@ def test_a_stopped_member_is_down() -> None:
         "n2", 0xA2, "voter", error="etcd is failed (exit-code)", endpoint="https://10.0.0.12:2379"
     )
     assert report.advice == (
-        "n2 is down: etcd is failed (exit-code). See `logs --node n2`, then run `deploy` or `start`",
+        "n2 is down: etcd is failed (exit-code); see `logs --node n2`, then run `deploy`, or `start`",
     )
 
 
@@ -74,13 +77,13 @@ def test_hanging_member_gets_advice_to_restart_by_hand() -> None:
     report = status_of({**healthy_hosts(), "n3": HANGING_HOST})
     assert (report.tolerates, report.members[2].error) == (0, "context deadline exceeded")
     assert report.advice == (
-        "n3 is running but unhealthy: context deadline exceeded. See `logs --node n3`. "
+        "n3 is running but unhealthy: context deadline exceeded; see `logs --node n3`. "
         "If it stays unhealthy, run `sudo systemctl restart --no-block etcd` on n3 (the others keep the quorum)",
     )
 
     leaderless = replace(leaderless_host("n3"), members_error="no leader")
     report = status_of({**healthy_hosts(), "n3": leaderless})
-    assert report.advice[0].startswith("n3 is running but unhealthy: no leader. See `logs")
+    assert report.advice[0].startswith("n3 is running but unhealthy: no leader; see `logs")
 
 
 def test_hanging_members_without_a_quorum_are_restarted_one_at_a_time() -> None:
@@ -91,7 +94,7 @@ def test_hanging_members_without_a_quorum_are_restarted_one_at_a_time() -> None:
     # If the others are stopped, the hanging member is not restarted: they are started.
     waiting = status_of({"n1": stopped_host("n1"), "n2": stopped_host("n2"), "n3": HANGING_HOST}).advice
     assert waiting[-1] == (
-        "n3 is running but unhealthy: context deadline exceeded. See `logs --node n3`, then run `start`"
+        "n3 is running but unhealthy: context deadline exceeded; see `logs --node n3`, then run `start`"
     )
 
 
@@ -122,7 +125,7 @@ def test_fresh_hosts_get_advice_to_deploy() -> None:
     report = status_of({name: HostState(name) for name in NAMES})
     assert (report.cluster_id, report.version, report.leader, report.tolerates) == (None, None, None, -1)
     assert {row.role for row in report.members} == {"unknown"}
-    assert report.advice == ("etcd is not installed on n1 n2 n3: run `deploy`",)
+    assert report.advice == ("etcd is not installed on n1 n2 n3; run `deploy`",)
 
 
 def test_data_of_an_unknown_cluster_gets_advice_to_leave_it_untouched() -> None:
@@ -145,10 +148,10 @@ def test_blank_hosts_of_a_former_cluster_get_no_advice_to_deploy() -> None:
 
 
 def test_stopped_members_without_a_quorum_get_advice_to_start() -> None:
-    down = "is down: etcd is inactive (dead). See `logs --node"
+    down = "is down: etcd is inactive (dead); see `logs --node"
     report = status_of({name: stopped_host(name) for name in NAMES})
     assert report.advice == (
-        "no member responds: run `start`",
+        "no member responds; run `start`",
         *(f"{name} {down} {name}`, then run `start`" for name in NAMES),
     )
 
@@ -159,10 +162,10 @@ def test_stopped_members_without_a_quorum_get_advice_to_start() -> None:
 
     # Without a marker, no member has ever run.
     never_ran = status_of({name: stopped_host(name, marker=None) for name in NAMES})
-    assert never_ran.advice[0] == "no member responds: run `deploy`"
+    assert never_ran.advice[0] == "no member responds; run `deploy`"
 
     two_unreachable = status_of({"n1": stopped_host("n1")}, n2="timed out", n3="timed out")
-    assert two_unreachable.advice[0].startswith("no member responds: make n2 n3 reachable, then run `start`.")
+    assert two_unreachable.advice[0].startswith("no member responds; make n2 n3 reachable, then run `start`.")
 
 
 @pytest.mark.parametrize(
@@ -181,8 +184,8 @@ def test_stopped_members_without_a_quorum_get_advice_to_start() -> None:
 def test_member_without_data_gets_advice_to_replace_the_node(changes: dict[str, object], what: str) -> None:
     report = status_of({**healthy_hosts(), "n2": stopped_host("n2", **changes)})
     assert report.advice == (
-        f"n2 has no data: {what}. Never start it without its data. If its disk is just not mounted, mount it. "
-        "Otherwise replace it with `replace-node --name n2`",
+        f"n2 has no data: {what}; never start it without its data. If its disk is just not mounted, mount it. "
+        "Otherwise, run `replace-node --name n2`",
     )
 
 
@@ -204,20 +207,20 @@ def test_unreachable_majority_gets_advice_to_start_or_recover() -> None:
     full = replace(full, marker=stopped_host("n1").marker)
     first, *others = status_of({"n1": full}, n2="timed out", n3="timed out").advice
     assert first == (
-        "there is no leader: make n2 n3 reachable, then run `start`. If a host is permanently lost, put a blank host at "
+        "there is no leader; make n2 n3 reachable, then run `start`. If a host is permanently lost, put a blank host at "
         "its address or remove it from the inventory, then run `recover` to rebuild the cluster from "
         "the data that is left"
     )
     assert others == ["the state of n2 is unknown: timed out", "the state of n3 is unknown: timed out"]
 
     others_blank = status_of({"n1": full, "n2": HostState("n2"), "n3": HostState("n3")}).advice
-    assert others_blank[0].startswith("there is no leader: run `recover` to rebuild")
+    assert others_blank[0].startswith("there is no leader; run `recover` to rebuild")
 
     only_data_unreachable = status_of(
         {"n2": HostState("n2"), "n3": stopped_host("n3", data=Data.EMPTY)}, n1="timed out"
     ).advice
     assert (
-        "no member responds: make n1 reachable, then run `recover`. If a host is" in only_data_unreachable[1]
+        "no member responds; make n1 reachable, then run `recover`. If a host is" in only_data_unreachable[1]
     )
     assert "then run `restore --from latest`" in only_data_unreachable[1]
 
@@ -233,7 +236,7 @@ def test_running_member_whose_data_was_removed_is_the_first_warning(data: Data) 
     report = status_of(hosts)
     assert report.advice[0].startswith("n1 is running, but /data ")
     assert "Do not restart it: it will not come back" in report.advice[0]
-    assert "replace it now" in report.advice[0]
+    assert "`replace-node --name n1` now" in report.advice[0]
     assert report.advice[1].startswith("n2 has no data")
 
 
@@ -248,10 +251,10 @@ def test_host_without_etcd_needs_deploy_or_first_the_quorum_back() -> None:
     never_ran = status_of(
         {"n1": stopped_host("n1", marker=None), "n2": HostState("n2"), "n3": HostState("n3")}
     )
-    assert never_ran.advice[-1] == "etcd is not installed on n3: run `deploy`"
+    assert never_ran.advice[-1] == "etcd is not installed on n3; run `deploy`"
 
     has_run = status_of({"n1": stopped_host("n1"), "n2": stopped_host("n2"), "n3": HostState("n3")})
-    assert has_run.advice[-1] == "etcd is not installed on n3: get the quorum back first: run `start`"
+    assert has_run.advice[-1] == "etcd is not installed on n3; to get the quorum back first, run `start`"
 
 
 def test_a_member_between_two_crashes_is_not_called_activating():

@@ -12,10 +12,9 @@ import pytest
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.features.status.during_restore import advise_during_restore
 from etcdctl_remote.features.status.status import status
-from etcdctl_remote.observed.diagnosis.finding import Layer, seen_findings
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.state import Data
-from etcdctl_remote.values.codes import Coded
+from etcdctl_remote.values.finding import Finding
 from tests.simulation.deployment import new_deployment
 from tests.simulation.fake_hosts import CannedHost, fake_session
 
@@ -65,10 +64,8 @@ def test_stopped_members_get_advice_only_for_faults_of_their_hosts(mid_restore, 
 
 def test_a_rebuilt_member_that_has_not_started_is_no_failed_join(mid_restore):
     advice_without_restore = (
-        Coded("unhealthy", "n3 keeps crashing"),
-        Coded("never-started", "n3 was added but never started"),
+        Finding("unhealthy", "n3 keeps crashing"),
+        Finding("never-started", "n3 was added but never started"),
     )
-    findings = advise_during_restore(
-        mid_restore.cluster, mid_restore.world.observe(), seen_findings(Layer.MEMBER, advice_without_restore)
-    )
-    assert [finding.advice for finding in findings] == ["after that: n3 keeps crashing"]
+    findings = advise_during_restore(mid_restore.cluster, mid_restore.world.observe(), advice_without_restore)
+    assert [finding.sentence for finding in findings] == ["after that: n3 keeps crashing"]

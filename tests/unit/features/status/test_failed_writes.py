@@ -37,7 +37,7 @@ def timeouts_of(*names, **changes):
 )
 def test_the_remedy_depends_on_how_many_members_are_sound(names, command):
     faults = explain(cluster_spec(), timeouts_of(*names))
-    assert [fault.node for fault in faults if command in fault.fix] == list(names)
+    assert [fault.node for fault in faults if command in str(fault.fix)] == list(names)
 
 
 @pytest.mark.parametrize(
@@ -52,7 +52,7 @@ def test_the_remedy_depends_on_how_many_members_are_sound(names, command):
 )
 def test_a_slow_member_is_not_called_damaged(timeouts):
     (fault,) = explain(cluster_spec(), timeouts)
-    assert fault.symptom == "it answered a read, but not a test write within 5 s"
+    assert fault.problem == "n2 takes no writes: it answered a read, but not a test write within 5 s"
 
 
 def test_an_old_cut_log_is_not_blamed_while_a_member_loads_its_data_or_is_frozen():

@@ -62,7 +62,7 @@ def warnings_and_cost(last_task="", **logs):
 
     session = fake_session(*(SimpleNamespace(name=name, run=run) for name in logs), spec=cluster_spec())
     state = ClusterState({name: HostState(name, clock=NOW) for name in logs})
-    return rejected_clients(session, state, logs), len(commands)
+    return [finding.sentence for finding in rejected_clients(session, state, logs)], len(commands)
 
 
 def warnings(last_task="", **logs):
@@ -76,7 +76,7 @@ def test_one_client_gets_one_line_for_all_members():
     assert line.startswith(
         f"n1, n2 rejected the client at 10.0.9.9 at least 3 times, last 10 s ago: {EXPIRED};"
     )
-    assert line.fix.endswith("`check --from 10.0.9.9` tests that host")
+    assert line.endswith("`check --from 10.0.9.9`, which tests that host")
 
 
 @pytest.mark.parametrize(
@@ -135,7 +135,7 @@ def test_a_reason_that_we_do_not_know_is_shown_as_etcd_gives_it():
         EventKind.REJECTED, 990, 999, **{"remote-addr": "10.0.9.9:1", "error": "tls: something `new`"}
     )
     (line,) = warnings(n1=log)
-    assert "last 1.0 s ago: tls: something 'new'; `check` says what a client needs" in line
+    assert "last 1.0 s ago: tls: something 'new'; see `check`, which says what a client needs" in line
 
 
 def test_the_five_most_frequent_clients_are_named():

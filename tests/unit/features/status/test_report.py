@@ -59,8 +59,8 @@ def test_mixed_versions_count_as_the_lowest() -> None:
     report = status_of(hosts)
     assert report.version == "3.6.14"
     assert report.advice == (
-        "mixed versions: 3.6.14 on n1 n3, 3.10.0 on n2. The cluster runs as the lowest version until all members match: "
-        "`upgrade --to 3.10.0` (or `downgrade --to 3.6`) brings all members to one version",
+        "mixed versions: 3.6.14 on n1 n3, 3.10.0 on n2. The cluster runs as the lowest version until all members match; "
+        "run `upgrade --to 3.10.0`, or `downgrade --to 3.6` to bring all members to one version",
     )
 
 
@@ -70,8 +70,8 @@ def test_downgrade_in_progress_is_reported() -> None:
     assert endpoint
     hosts["n2"] = replace(hosts["n2"], endpoint=replace(endpoint, downgrade="3.5.0"))
     assert status_of(hosts).advice == (
-        "a downgrade to 3.5 is in progress, or was left over by an interrupted upgrade to 3.7: "
-        "run `upgrade --to 3.6.14` to cancel it, or `downgrade --to 3.5` to continue it",
+        "a downgrade to 3.5 is in progress, or was left over by an interrupted upgrade to 3.7; "
+        "run `upgrade --to 3.6.14` to cancel it, or run `downgrade --to 3.5` to continue it",
     )
 
 
@@ -82,7 +82,7 @@ def test_half_finished_downgrade_is_not_reported_as_an_upgrade() -> None:
     hosts["n2"] = replace(hosts["n2"], endpoint=replace(endpoint, downgrade="3.5.0"))
     assert status_of(hosts).advice == (
         "mixed versions: 3.5.33 on n1, 3.6.14 on n2 n3. The cluster runs as the lowest version until all members match",
-        "a downgrade to 3.5 is in progress: run `upgrade --to 3.6.14` to cancel it, or `downgrade --to 3.5` to "
+        "a downgrade to 3.5 is in progress; run `upgrade --to 3.6.14` to cancel it, or run `downgrade --to 3.5` to "
         "continue it",
     )
 
@@ -99,7 +99,7 @@ def test_lag_is_measured_against_the_committed_index() -> None:
     assert [row.applied_lag for row in report.members] == [0, 8900, 8900]  # n2 and n3 have applied only 100
     assert (
         report.advice[0]
-        == "n2 is 8900 entries behind: it has just started, or is slow. `diagnose` looks for the cause"
+        == "n2 is 8900 entries behind: it has just started, or is slow; run `diagnose`, which looks for the cause"
     )
 
     # An absurd index of a single member does not make the others lag.
@@ -112,7 +112,7 @@ def test_lag_is_measured_against_the_committed_index() -> None:
 def test_expired_certificates_are_reported() -> None:
     state = ClusterState(healthy_hosts())
     report = status(cluster_spec(), state, cert_days={"n1": 30, "n2": 12, "n3": -1})
-    assert report.advice == ("n3: a certificate has expired. Run `rotate-certs` to renew it",)
+    assert report.advice == ("n3: a certificate has expired; run `rotate-certs` to renew it",)
 
 
 def test_expired_certificate_gets_advice_to_rotate_not_to_restart() -> None:
@@ -124,7 +124,7 @@ def test_expired_certificate_gets_advice_to_rotate_not_to_restart() -> None:
     while_valid = status(cluster_spec(), ClusterState(silent), cert_days=dict.fromkeys(NAMES, 300))
     once_expired = status(cluster_spec(), ClusterState(silent), cert_days=dict.fromkeys(NAMES, -5))
     assert any("systemctl restart" in line for line in while_valid.advice)
-    assert once_expired.advice[0] == "n1: a certificate has expired. Run `rotate-certs` to renew it"
+    assert once_expired.advice[0] == "n1: a certificate has expired; run `rotate-certs` to renew it"
     assert not any("systemctl restart" in line for line in once_expired.advice)
 
 

@@ -34,7 +34,7 @@ def stop_symptom(events, runner=OUR_UNIT, pid=7, **fields):
     """Return the finding's text, or nothing. `pid=0` means that etcd is down, and `fields` go to `StopEvidence`."""
     host = HostState("n1", unit=UnitState(pid=pid), clock=1000)
     finding = told_to_stop(StopEvidence(host, runner, Log(tuple(events)), **fields))
-    return finding.symptom if finding else ""
+    return finding.description if finding else ""
 
 
 @pytest.mark.parametrize(

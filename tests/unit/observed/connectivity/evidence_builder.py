@@ -20,7 +20,6 @@ from etcdctl_remote.observed.connectivity.routes import IpRoute
 from etcdctl_remote.observed.connectivity.setup import MemberSetup, Port
 from etcdctl_remote.observed.connectivity.sockets import as_address
 from etcdctl_remote.observed.connectivity.verdict import find_causes
-from etcdctl_remote.observed.diagnosis.finding import Layer
 from etcdctl_remote.observed.diagnosis.log_reader import Failure
 from etcdctl_remote.observed.diagnosis.remedies import AttachedWording
 from etcdctl_remote.observed.host.addresses import HostNetwork
@@ -140,8 +139,8 @@ class Cluster:
     def advice(self):
         evidence = self.evidence()
         hosts = tuple(member.observed for member in evidence.members.values())
-        findings = wording.findings(evidence, find_causes(evidence), AttachedWording(hosts), Layer.CONNECTION)
-        return [finding.advice for finding in findings]
+        findings = wording.findings(evidence, find_causes(evidence), AttachedWording(hosts))
+        return [finding.sentence for finding in findings]
 
     def _with_listeners(self, member):
         urls = [url for side in Port for url in member.setup.urls(side.listen)] if member.runs else []

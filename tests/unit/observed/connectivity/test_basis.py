@@ -40,7 +40,7 @@ def cluster():
 
 def peer_cause_bases(cluster):
     """Return the bases of all causes that concern the peer port. An empty set means that nothing is reported."""
-    return {cause.basis for cause in find_causes(cluster.evidence()) if cause.side is Port.PEER}
+    return {cause.basis for cause in find_causes(cluster.evidence()) if cause.has(Port.PEER.trait)}
 
 
 def touch(cluster, node, path):

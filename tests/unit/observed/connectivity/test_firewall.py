@@ -133,8 +133,10 @@ def test_nftables_and_ipv6_chains_get_matching_rules():
 
 def test_suggested_fix_uses_the_active_firewall() -> None:
     sources = ["10.0.0.1", "fd00::1"]
-    ufw = advise_without_rule("n2", read(["service ufw"]).services, sources, 2380)
-    assert "ufw allow from 10.0.0.1 to any port 2380 proto tcp; ufw allow from fd00::1" in ufw
+    ufw = str(advise_without_rule("n2", read(["service ufw"]).services, sources, 2380))
+    assert "ufw allow from 10.0.0.1 to any port 2380 proto tcp; sudo ufw allow from fd00::1" in ufw
     assert "firewall-cmd" not in ufw
-    assert "family=ipv6" in advise_without_rule("n2", {"firewalld"}, sources, 2380)
-    assert "open it in the firewall between the hosts" in advise_without_rule("n2", (), sources, 2380)
+    assert "family=ipv6" in str(advise_without_rule("n2", {"firewalld"}, sources, 2380))
+    assert "open port 2380 in the firewall between the hosts" in str(
+        advise_without_rule("n2", (), sources, 2380)
+    )

@@ -37,6 +37,8 @@ from .evidence_builder import CA, CLIENT, Cluster, address_of, issue
 
 # The member list of a cluster in which no member has served yet.
 UNSTARTED = tuple(member(name, started=False) for name in NAMES)
+# Why a corrected setting is not enough, in the advice to move data aside.
+KEEPS_IDENTITY = "data keeps the identity of"
 IDS_OF_ANOTHER_CLUSTER = (0xC2, 1)  # the IDs of cluster and member, as a write-ahead log names them
 
 
@@ -62,7 +64,7 @@ def test_the_same_wrong_listener_on_all_members_is_one_cause_and_no_firewall(clu
         cluster.set_flag(node, "listen-peer-urls", "https://127.0.0.1:2380")
     assert cluster.advice() == [
         "n1 is known to its peers at https://10.0.0.11:2380, but listens only on https://127.0.0.1:2380. It is the "
-        "same on n2 and n3. Correct --listen-peer-urls in the unit, then run `restart`"
+        "same on n2 and n3; correct --listen-peer-urls in the unit, then run `restart`"
     ]
 
 
@@ -216,18 +218,63 @@ def test_a_file_that_cannot_be_loaded_explains_the_exit(cluster):
             "9",
             "--election-timeout[9ms] should be at least as 5 times as --heartbeat-interval",
         ),
-        (
-            "listen-metrics-urls",
-            "http://10.0.0.9:1",
-            "listen tcp 10.0.0.9:1: bind: cannot assign requested address",
-        ),
         ("log-level", "loud", 'panic: unrecognized level: "loud"'),
+        ("no(pe", "1", "flag provided but not defined: -no(pe"),
     ],
 )
 def test_an_exit_names_the_setting_that_the_log_mentions(cluster, flag, value, line):
     cluster.set_flag("n2", flag, value)
     cluster.crash("n2", line)
     assert_one_advice(cluster, line, f"--{flag} in the unit is {value} on n2, but not set on n1")
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        pytest.param(
+            "fatal: failed to open database: cannot allocate memory path=/data/member/snap/db", id="LimitAS"
+        ),
+        pytest.param(
+            "fatal: discovery failed: listen tcp 10.0.0.12:2380: socket: address family not supported by protocol",
+            id="RestrictAddressFamilies",
+        ),
+        pytest.param(
+            "fatal: failed to listen on https://10.0.0.12:2380 for n2: operation not permitted", id="URL"
+        ),
+    ],
+)
+def test_a_setting_is_not_blamed_because_an_error_quotes_its_value(cluster, line):
+    cluster.crash("n2", line)
+    assert cluster.advice() == []
+
+
+@pytest.mark.parametrize("flag", ["listen-peer-urls", "listen-client-urls", "listen-metrics-urls"])
+@pytest.mark.parametrize(
+    ("host", "line"),
+    [
+        ("10.0.0.9", "listen tcp 10.0.0.9:1: bind: cannot assign requested address"),
+        ("two.test", "expected IP in URL for binding (http://two.test:1)"),
+    ],
+)
+def test_of_the_urls_to_listen_on_only_that_without_an_address_of_the_host_is_blamed(
+    cluster, flag, host, line
+):
+    cluster.set_flag("n2", flag, f"http://127.0.0.1:1,http://0.0.0.0:2,http://{host}:1")
+    cluster.crash("n2", line)
+    assert cluster.advice() == [
+        f"n2 does not start: --{flag} in the unit has {host}, which is no address of its host; "
+        f"correct --{flag} in the unit, then run `start`"
+    ]
+
+
+def test_an_absent_address_is_not_blamed_for_another_error_or_in_a_containers_network(cluster):
+    cluster.set_flag("n2", "listen-metrics-urls", "http://10.0.0.9:1")
+    cluster.crash("n2", "something that no rule has seen")
+    assert cluster.advice() == []
+
+    cluster.crash("n2", "listen tcp 10.0.0.9:1: bind: cannot assign requested address")
+    cluster.change("n2", setup=replace(cluster.members["n2"].setup, has_own_network=True))
+    assert cluster.advice() == []
 
 
 @pytest.mark.parametrize("kind", [Topic.DATA, Topic.OWN])
@@ -254,7 +301,7 @@ def test_another_members_name_at_the_first_start_blames_the_name(cluster):
     cluster.set_flag("n2", "name", "n1")
     cluster.crash("n2", "--initial-cluster has n1=https://10.0.0.11:2380 but missing from", Topic.SETUP)
     cluster.change_observed("n2", data=Data.EMPTY, ids_in_log=None)
-    assert_one_advice(cluster, "Correct --name in the unit, then")
+    assert_one_advice(cluster, "; correct --name in the unit, then")
 
 
 @pytest.mark.parametrize(
@@ -274,7 +321,9 @@ def test_data_of_another_cluster_is_moved_aside_by_a_command_only_if_it_never_se
     cluster.set_flag("n3", "initial-cluster-token", "other")
     cluster.change_observed("n3", ids_in_log=IDS_OF_ANOTHER_CLUSTER)
     cluster.change("n3", member_list=own_list)
-    line = assert_one_advice(cluster, "n3 has begun another cluster", "--initial-cluster-token", "not enough")
+    line = assert_one_advice(
+        cluster, "n3 has begun another cluster", "--initial-cluster-token", KEEPS_IDENTITY
+    )
     assert ("`sudo sh -c" in line) == has_command
 
 
@@ -303,8 +352,8 @@ def test_without_a_cause_the_tests_are_listed(cluster):
     cluster.stall("n2")
     assert cluster.advice() == []
     summary = wording.without_cause(replace(cluster.evidence(), untested={"n4": "it is unreachable"}), ["n2"])
-    assert "6 of 6 new peer connections and 9 of 9 new client connections work" in summary
-    assert "Not tested: n4, because it is unreachable" in summary
+    assert "6 of 6 new peer connections and 9 of 9 new client connections work" in summary.sentence
+    assert "Not tested: n4, because it is unreachable" in summary.sentence
 
 
 @pytest.mark.parametrize(
@@ -328,8 +377,9 @@ def test_a_wrong_peer_url_moves_data_aside_only_if_no_member_can_have_keys(clust
         cluster.change_host_facts(node, has_snapshot=restored)
         founders = cluster.members[node].setup.flags["initial-cluster"]
         cluster.set_flag(node, "initial-cluster", founders.replace("10.0.0.12", "10.0.0.99"))
-    # Advice to move the data aside says that a corrected setting is "not enough".
-    assert ("not enough" in assert_one_advice(cluster, "10.0.0.99", "--initial-advertise-peer-urls")) == moves
+    assert (
+        KEEPS_IDENTITY in assert_one_advice(cluster, "10.0.0.99", "--initial-advertise-peer-urls")
+    ) == moves
 
     # The settings are corrected now, but the data still has the wrong URL.
     for node in NAMES:
@@ -344,7 +394,7 @@ def test_tokens_that_hold_each_members_name_differ(cluster):
         cluster.change(node, member_list=UNSTARTED)
         cluster.set_flag(node, "initial-cluster-token", "token-n3" if node == "n3" else "token-n1")
     cluster.change_observed("n3", ids_in_log=IDS_OF_ANOTHER_CLUSTER)
-    assert_one_advice(cluster, "is token-n3 on n3, but token-n1 on n1", "not enough")
+    assert_one_advice(cluster, "is token-n3 on n3, but token-n1 on n1", KEEPS_IDENTITY)
 
 
 def test_an_exit_is_not_blamed_on_settings_that_were_edited_after_it(cluster):

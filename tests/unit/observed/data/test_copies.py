@@ -33,8 +33,8 @@ def test_the_later_term_beats_a_longer_log_that_was_never_committed():
 def test_a_later_term_that_lacks_committed_entries_is_another_history():
     ranking = rank([member("n1", revision=50), member("n2", revision=5, term=3)])
     assert ranking.best is None
-    assert "`recover --node n1`" in advise_rebuild(ranking)
-    assert "`recover --node n2`" in advise_rebuild(ranking)
+    assert "`recover --node n1`" in str(advise_rebuild(ranking))
+    assert "`recover --node n2`" in str(advise_rebuild(ranking))
 
 
 def test_the_sides_of_a_split_are_not_ranked_against_each_other():
@@ -64,7 +64,7 @@ def test_a_host_that_has_missed_a_restore_does_not_hide_the_backups_since():
     for last_written, last_id in ((1, OLD_ID), (3, NEW_ID)):
         ranking = rank([member("n3", revision=50, hour=last_written), since], last_id)
         assert ranking.best is None
-        assert "`restore --from since`" in advise_rebuild(ranking)
+        assert "`restore --from since`" in str(advise_rebuild(ranking))
 
 
 def test_an_accepted_drop_of_the_revision_begins_a_new_history():

@@ -127,10 +127,10 @@ def test_drop_in_with_a_wrong_data_directory_gets_advice_to_remove_it(tmp_path: 
     assert host.installed is not None
     assert (host.installed.data, host.data) == (f"{tmp_path}/data", Data.MEMBER)
     assert host.wrong_dir == WrongDataDir(f"{tmp_path}/wrong", f"{tmp_path}/mine.conf")
-    assert (
-        f"`sudo mv {tmp_path}/mine.conf {tmp_path}/mine.conf.off` on n1, then run `deploy`"
-        in missing_files(host).fix
+    disable = (
+        f"`sudo mv {tmp_path}/mine.conf {tmp_path}/mine.conf.off` on n1 to disable it, then run `deploy`"
     )
+    assert disable in str(missing_files(host).fix)
 
 
 def test_data_is_found_although_unit_and_inventory_both_changed(tmp_path: Path) -> None:

@@ -19,7 +19,7 @@ MISSING_TEXT = "/usr/local/bin/etcd, /usr/local/bin/etcdctl and 1 more are missi
 
 def test_without_its_programs_a_member_must_not_be_restarted() -> None:
     state = ClusterState({**healthy_hosts(), "n3": replace(HANGING_HOST, missing_files=MISSING_FILES)})
-    message = describe_unhealthy(cluster_spec(), state, "n3")
+    message = describe_unhealthy(cluster_spec(), state, "n3").sentence
     assert message == (
         f"is running but would not start again: {MISSING_TEXT}. Do not restart it; "
         "run `deploy` to put back what is missing"
@@ -49,7 +49,9 @@ def test_stopped_member_without_its_binary_gets_advice_to_deploy() -> None:
 def test_member_that_is_still_starting_must_not_be_restarted() -> None:
     """Loading a large database takes minutes; a restart would begin again."""
     loading = replace(HANGING_HOST, unit=UnitState("activating", "start", pid=7), endpoint_error="")
-    message = describe_unhealthy(cluster_spec(), ClusterState({**healthy_hosts(), "n3": loading}), "n3")
+    message = describe_unhealthy(
+        cluster_spec(), ClusterState({**healthy_hosts(), "n3": loading}), "n3"
+    ).sentence
     assert "was started but is not ready" in message
     assert "Do not restart it" in message
     assert "systemctl restart" not in message
@@ -57,7 +59,7 @@ def test_member_that_is_still_starting_must_not_be_restarted() -> None:
 
     # The size of its database is named if it is known.
     large = ClusterState({**healthy_hosts(), "n3": replace(loading, db_file_bytes=2 << 30)})
-    assert "loading a database of 2 GiB" in describe_unhealthy(cluster_spec(), large, "n3")
+    assert "loading a database of 2 GiB" in describe_unhealthy(cluster_spec(), large, "n3").sentence
 
 
 def test_crash_looping_member_is_not_reported_as_starting() -> None:
@@ -65,5 +67,7 @@ def test_crash_looping_member_is_not_reported_as_starting() -> None:
     crashing = replace(
         HANGING_HOST, unit=UnitState("activating", "start", pid=7, crashes=9), endpoint_error=""
     )
-    message = describe_unhealthy(cluster_spec(), ClusterState({**healthy_hosts(), "n3": crashing}), "n3")
-    assert message == "keeps exiting and restarting (9 times so far): `logs --node n3` shows why"
+    message = describe_unhealthy(
+        cluster_spec(), ClusterState({**healthy_hosts(), "n3": crashing}), "n3"
+    ).sentence
+    assert message == "keeps exiting and restarting (9 times so far); see `logs --node n3`"

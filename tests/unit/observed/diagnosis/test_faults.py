@@ -25,9 +25,9 @@ def test_status_and_members_advise_the_same(tmp_path) -> None:
 
     (diagnosis,) = diagnose(desired.cluster, state)
     assert (diagnosis.row.node, diagnosis.fault) == ("n3", Fault.DATA_GONE)
-    assert "`replace-node --name n3`" in diagnosis.advice
-    assert status(desired.cluster, state, {}).advice == (diagnosis.advice,)
-    assert [row.fix for row in _rows(desired.cluster, state)] == ["", "", diagnosis.advice]
+    assert "`replace-node --name n3`" in diagnosis.finding.sentence
+    assert status(desired.cluster, state, {}).advice == (diagnosis.finding.sentence,)
+    assert [row.fix for row in _rows(desired.cluster, state)] == ["", "", diagnosis.finding.sentence]
 
 
 def test_stray_member_with_a_nodes_name_is_advised_for_removal_by_id(tmp_path) -> None:
@@ -38,10 +38,13 @@ def test_stray_member_with_a_nodes_name_is_advised_for_removal_by_id(tmp_path) -
     world.roster[0x77] = MemberEntry(0x77, "n3", "https://10.9.9.9:2380", learner=False, started=True)
     (diagnosis,) = diagnose(desired.cluster, world.observe())
     assert (diagnosis.row.id, diagnosis.fault) == (0x77, Fault.MEMBERSHIP)
-    assert diagnosis.advice.endswith("`remove-node --name 77`")
+    assert diagnosis.finding.sentence.endswith("`remove-node --name 77`")
 
 
 def test_a_new_node_out_of_reach_is_not_to_be_replaced(tmp_path) -> None:
     state = replace(membership_world(desired_cluster(tmp_path)).observe(), unreachable={"n4": "no route"})
     (diagnosis,) = diagnose(desired_cluster(tmp_path, size=4).cluster, state)
-    assert (diagnosis.fault, diagnosis.advice) == (Fault.DOWN, "the state of n4 is unknown: no route")
+    assert (diagnosis.fault, diagnosis.finding.sentence) == (
+        Fault.DOWN,
+        "the state of n4 is unknown: no route",
+    )

@@ -30,27 +30,27 @@ def test_started_alone_means_the_ids_of_a_cluster_of_one_and_settings_for_severa
 
 
 def test_a_member_that_has_run_in_the_cluster_is_not_told_to_start_empty():
-    advice = IDENTITY.advice(ClusterState(healthy_hosts()))
-    assert "Do not start it empty" in advice
+    advice = IDENTITY.finding(ClusterState(healthy_hosts())).sentence
+    assert "do not start it empty" in advice
     assert "mv " not in advice
 
 
 def test_uncounted_keys_are_not_moved():
-    assert "mv " in IDENTITY.advice(ClusterState({}))
-    assert "mv " not in replace(IDENTITY, v3_keys=None).advice(ClusterState({}))
+    assert "mv " in IDENTITY.finding(ClusterState({})).sentence
+    assert "mv " not in replace(IDENTITY, v3_keys=None).finding(ClusterState({})).sentence
 
 
 def test_a_count_of_zero_is_not_taken_for_empty_data():
     """A count of zero proves nothing, so the advice still says what the move costs."""
     assert "holds" not in IDENTITY.symptom
     for identity in (IDENTITY, replace(IDENTITY, wal="/log")):
-        assert "no longer see any keys" in identity.advice(ClusterState({}))
+        assert "no longer see any keys" in identity.finding(ClusterState({})).sentence
 
 
 def test_v2_keys_get_no_command_that_moves_them():
     for v3_keys in (0, 2):
         identity = replace(IDENTITY, v3_keys=v3_keys, shows_v2_use=True)
-        advice = identity.advice(ClusterState({}))
+        advice = identity.finding(ClusterState({})).sentence
         assert "v2 API" in identity.symptom
         assert "first copy the v2 keys" in advice
         assert "`sudo" not in advice

@@ -8,6 +8,7 @@ words of our explanation (`means`), and words of our advice (`fix`).
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Sequence
 
 import pytest
@@ -31,7 +32,7 @@ FAILED = entry("etcd.service: Failed with result 'exit-code'.", systemd=True)
 def explain_node(node, journal):
     """Return the symptom and the fix. Both are empty if the journal shows no failure."""
     failure = find_failure(node, journal)
-    return (failure.symptom, failure.fix) if failure else ("", "")
+    return (failure.finding.description, str(failure.fix)) if failure else ("", "")
 
 
 def explain_lines(*lines: str) -> tuple[str, str]:
@@ -58,14 +59,14 @@ def test_known_systemd_errors_are_explained_with_a_fix(lines: Sequence[str], mea
     why, advice = explain_lines(*(entry(line, systemd=True) for line in lines))
     assert means in why.splitlines()[0]
     assert fix in advice
+    assert bool(advice) == bool(fix)
 
 
-def test_oom_kill_advice_covers_memory_max_and_host_memory() -> None:
-    """systemd logs the same line whether the host's memory or MemoryMax ran out."""
+def test_an_oom_kill_is_explained_by_memory_max_or_the_hosts_memory() -> None:
+    """systemd logs the same line whether the host's memory or MemoryMax ran out. `limits.py` advises on a limit."""
     line = "etcd.service: A process of this unit has been killed by the OOM killer."
     why, advice = explain_lines(entry(line, systemd=True))
     assert "its own MemoryMax" in why
-    assert "if `MemoryMax` is set, raise it under `service` in the inventory" in advice
     assert "give n1 more memory" in advice
 
 
@@ -95,9 +96,9 @@ def test_every_cause_has_a_case() -> None:
     entries += [entry(message) for message in DAMAGED_FILES]
     lines = [line for text in entries if (line := parse(text))]
     unused = [
-        cause.pattern.pattern
+        cause.pattern
         for cause in KNOWN_CAUSES
-        if not any(cause.pattern.search(line.summary) for line in lines)
+        if not any(re.search(cause.pattern, line.summary) for line in lines)
     ]
     # Nine causes have no case: they are known from etcd's and systemd's sources, but were never provoked.
     assert len(unused) <= 9, unused
@@ -286,7 +287,7 @@ def test_a_read_only_file_system_is_blamed_on_neither_the_disk_nor_the_data():
 
 
 def test_a_command_in_the_log_does_not_look_like_advice():
-    assert "`" not in find_failure("n1", [zap("fatal", "run `destroy --confirm demo`")]).symptom
+    assert "`" not in find_failure("n1", [zap("fatal", "run `destroy --confirm demo`")]).finding.sentence
 
 
 @runs("observe/complaints")

@@ -22,6 +22,6 @@ def test_the_task_for_a_broken_disk_depends_on_the_number_of_members(logged, siz
             data="/var/lib/etcd", wal=None, config="", etcdctl="", endpoint="", initial_cluster=listed
         ),
     )
-    fix = failure_in(host, [json.dumps({"MESSAGE": logged})]).fix
+    fix = str(failure_in(host, [json.dumps({"MESSAGE": logged})]).fix)
     assert f"run `{task}" in fix
     assert ("replace-node" in fix) == (size == 3)

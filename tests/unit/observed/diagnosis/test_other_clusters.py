@@ -88,7 +88,7 @@ def test_stopped_member_of_another_cluster_is_recognised_by_its_wal() -> None:
     state = with_other_cluster()
     host = stopped_host("n3", ids_in_log=(OTHER, 3))  # the IDs of cluster and member in its log
     state = ClusterState({**state.hosts, "n3": host})
-    assert "`replace-node --name n3`" in describe_other_data(state, host)
+    assert "`replace-node --name n3`" in describe_other_data(state, host).sentence
 
     # The same holds while it is starting.
     waiting = replace(host, unit=replace(host.unit, active="activating", pid=7))
@@ -102,8 +102,8 @@ def test_stopped_member_of_another_cluster_is_recognised_by_its_wal() -> None:
         {"n1": state.hosts["n1"], "n2": stopped_host("n2", ids_in_log=(OTHER, 2)), "n3": host}
     )
     assert (
-        "on n1 only. Check whether the running cluster has your keys: `etcdctl --node n1"
-        in describe_other_data(alone, host)
+        "on n1 only; to check whether the running cluster has your keys, run `etcdctl --node n1"
+        in describe_other_data(alone, host).sentence
     )
 
     assert [line for line in status(cluster_spec(), state, {}).advice if "has data of cluster bad" in line]

@@ -57,7 +57,7 @@ def override_symptoms(root, files, host=HOST):
     all_overrides = find_overrides(
         CLUSTER, host, read_sources(sections(run_observation(root, files))["sources"])
     )
-    return [each.symptom.removeprefix(f"{root}/").partition(",")[0] for each in all_overrides]
+    return [each.problem.removeprefix(f"{root}/").partition(",")[0] for each in all_overrides]
 
 
 @pytest.mark.parametrize(

@@ -34,7 +34,7 @@ RUNNERS = {
     "k3s": (Unit("k3s.service"), "/var/lib/rancher/k3s/server/db/etcd"),
 }
 # A value for every placeholder in the texts of the remedies.
-VALUES = dict.fromkeys(("pid", "fix", "task", "version", "settings", "flag", "file", "keys"), "x")
+VALUES = dict.fromkeys(("version", "settings"), "x")
 
 
 def as_silent(host, **unit):
@@ -123,7 +123,7 @@ def with_members(state, members):
 def advice(cluster, state):
     """Yield what `status` and `members` advise, and the gate's refusals of every act on n3."""
     yield from status(cluster, state, cert_days={"n1": 3}).advice
-    yield from (each.advice for each in diagnose(cluster, state))
+    yield from (each.finding.sentence for each in diagnose(cluster, state))
     for act in quorum_gate.Act:
         yield from quorum_gate.may([quorum_gate.Intent(act, "n3")], state).refusals
 
@@ -140,18 +140,24 @@ def assert_allowed(kind, lines):
 
 
 def test_remedies_for_managed_clusters_would_be_refused_on_an_attached_one():
-    for remedy in (Remedy.ENABLE, Remedy.STOP_ALL, Remedy.READ_KEYS, Remedy.UPGRADE):
-        assert refused_commands(OURS.say(remedy, "n1", **VALUES))
+    for remedy in (
+        OURS.start_edited(),
+        OURS.stop(),
+        OURS.read_keys("n1", "x"),
+        OURS.say(Remedy.UPGRADE, **VALUES),
+    ):
+        assert refused_commands(str(remedy))
 
 
 @pytest.mark.parametrize("kind", RUNNERS)
 def test_every_remedy(healthy, kind):
     cluster, state = healthy
     wording = wording_of(cluster, with_faults(state, kind, "none", "none", "stopped"))
+    assert_allowed(kind, (wording.say(remedy, **VALUES) for remedy in Remedy))
+    assert_allowed(kind, map(str, (wording.stop(), wording.read_keys("n1", "x"))))
     about_nodes = ("", "n1", "n3")  # no node, a running one, and a stopped one
-    assert_allowed(
-        kind, (wording.say(remedy, node, **VALUES) for remedy, node in product(Remedy, about_nodes))
-    )
+    fixes = (wording.start, wording.start_edited, wording.restart, wording.replace, wording.promote)
+    assert_allowed(kind, (str(fix(node)) for fix, node in product(fixes, about_nodes)))
 
 
 @pytest.mark.slow
@@ -205,7 +211,7 @@ def test_members_with_different_data(healthy, kind):
         ("unit", "disabled", "unit-disabled", "`sudo systemctl enable theirs.service`"),
         ("unit", "unreachable", "unreachable", "`remove-node --name n3`"),
         ("kubeadm", "damaged", "data-lost", "`replace-node --name n3`"),
-        ("kubeadm", "wrong flag", "unhealthy", KUBEADM_ETCD.manifest),
+        ("kubeadm", "wrong flag", "unhealthy", "does not support the flag --nope"),
         ("container", "stopped", "unhealthy", "`start`"),
         ("k3s", "emptied", "data-lost", "`remove-node --name n3`"),
     ],
@@ -226,7 +232,7 @@ def test_a_fault_has_the_same_code_on_managed_and_attached_clusters(healthy, fau
     }
 
     def codes(cluster, state):
-        return [each.advice.code for each in diagnose(cluster, state)]
+        return [each.finding.code for each in diagnose(cluster, state)]
 
     assert codes(replace(cluster, managed=True), replace(attached, hosts=own_hosts)) == codes(
         cluster, attached
@@ -259,13 +265,16 @@ def test_a_cluster_that_may_be_new_is_told_what_keeps_it_from_starting(healthy, 
     state = replace(state, hosts={name: replace(host, **blank) for name, host in state.hosts.items()})
 
     never_ran = status(replace(cluster, cluster_id=None), state, cert_days={}).advice
-    warning, fix = never_ran[0].split(" If it is new, ")
-    assert "has ever served, start nothing" in warning
+    outage = never_ran[-1 if fault == "wrong flag" else 0]  # it follows the causes of failed starts
+    warning, fix = outage.split(" If it is new, ")
+    assert "start nothing if this cluster has ever served" in warning
     assert fix.startswith("fix what keeps n1, n2, n3 from running")
     assert "`restore" not in " ".join(never_ran)
     assert "not lost" not in " ".join(never_ran)
     # A cluster with a known ID has run, so its data is lost.
-    assert "`restore --from latest`" in status(replace(cluster, cluster_id=7), state, cert_days={}).advice[0]
+    has_run = status(replace(cluster, cluster_id=7), state, cert_days={}).advice
+    (outage,) = (line for line in has_run if line.code == "no-quorum")
+    assert "`restore --from latest`" in outage
 
 
 @pytest.mark.parametrize(("result", "code"), [("success", "never-started"), ("signal", "unhealthy")])

@@ -31,6 +31,7 @@ from etcdctl_remote.observed.host.unit_state import UnitConfig, UnitState
 from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.plan.steps.node import CreateUser
+from etcdctl_remote.values.fix import by_hand
 from tests.cluster.drive import unfold_blocks
 from tests.shells import runs, sh
 from tests.simulation.fake_hosts import cluster_spec
@@ -187,7 +188,7 @@ def test_overridden_or_unknown_settings_are_no_obstacle(lines):
 
 
 def test_a_kill_for_memory_names_the_limit_and_its_file():
-    killed = Failure(("oom-kill",), "the kernel killed etcd", "add more", Topic.MEMORY, ended=True)
+    killed = Failure(("oom-kill",), "the kernel killed etcd", by_hand("add more"), Topic.OWN, ended=True)
     output = status_text(state_with(down(2, "limit=/d/a.conf|MemoryMax=100M", failure=killed)))
     assert "n2 keeps crashing: /d/a.conf sets MemoryMax=100M" in output
     assert "add more" not in output
@@ -252,7 +253,7 @@ def test_a_member_list_may_be_out_of_date_while_a_member_with_data_is_stopped():
 
 def test_damage_in_an_old_log_leads_to_start_and_not_to_recover():
     logged = Failure(
-        ("panic",), "its data directory is damaged", "replace it", Topic.DATA, ended=True, at=1000.0
+        ("panic",), "its data directory is damaged", by_hand("replace it"), Topic.DATA, ended=True, at=1000.0
     )
 
     # The damage was logged at second 1000. `clock` is the time on the hosts.
@@ -302,21 +303,21 @@ def test_under_an_alarm_no_tolerance_is_claimed():
 
 def test_cloned_host_is_called_a_copy_only_if_the_original_is_healthy():
     clone = replace(down(1), node="n4")  # n4 has n1's marker and data
-    assert describe_cloned_host(state_with(clone), "n4").startswith("is a copy of n1")
-    assert describe_cloned_host(state_with(clone), "n1") == ""
+    assert describe_cloned_host(state_with(clone), "n4").problem.startswith("is a copy of n1")
+    assert describe_cloned_host(state_with(clone), "n1") is None
 
     # The original has lost its data.
-    assert describe_cloned_host(state_with(clone, down(1, data=Data.EMPTY)), "n4") == ""
+    assert describe_cloned_host(state_with(clone, down(1, data=Data.EMPTY)), "n4") is None
 
     # Only the marker was copied: n2's data is its own.
-    assert describe_cloned_host(state_with(member(2, marker=member(1).marker)), "n2") == ""
-    assert describe_cloned_host(state_with(replace(member(1), node="n3")), "n3") == "", (
+    assert describe_cloned_host(state_with(member(2, marker=member(1).marker)), "n2") is None
+    assert describe_cloned_host(state_with(replace(member(1), node="n3")), "n3") is None, (
         "both nodes lead to one machine"
     )
 
     # Two nodes lead to each other's machines.
     swapped = state_with(replace(member(1), node="n2"), replace(member(2), node="n1"))
-    assert describe_cloned_host(swapped, "n2") == ""
+    assert describe_cloned_host(swapped, "n2") is None
 
 
 def test_no_facts_are_no_obstacle():

@@ -89,15 +89,15 @@ def test_status_advises_a_replacement_instead_of_a_return_to_the_old_data(change
     report = status_of({**healthy_hosts(), "n1": host_with(**changes)})
     assert report.state == "degraded"
     assert report.advice == (
-        f"n1 runs with its data in {OTHER}, but the inventory says {HOME}, where the data is out of date. "
-        "Do not restart it: replace it with `replace-node --name n1`",
+        f"n1 runs with its data in {OTHER}, but the inventory says {HOME}, where the data is out of date; "
+        "do not restart it. Run `replace-node --name n1`",
     )
 
 
 def test_the_inventory_is_wrong_if_no_host_has_data_in_its_directory():
     report = status_of({name: host_with(name) for name in NAMES})
-    assert {line.fix for line in report.advice} == {
-        "Delete nothing, and change `paths` in the inventory to match the host, then run `deploy`"
+    assert {str(finding.fix) for finding in report.findings} == {
+        "delete nothing, and change `paths` in the inventory to match the host, then run `deploy`"
     }
 
 

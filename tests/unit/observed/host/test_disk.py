@@ -38,7 +38,7 @@ def test_full_disk_is_reported_as_the_cause_of_crashes() -> None:
         "n3 keeps crashing: the disk /var/lib/etcd on n3 is full (100 %, 0 B of 400 MiB free)"
     )
     assert "then run `start`" in advice[0]
-    assert "/var/lib/etcd on n3 is full" in describe_unhealthy(cluster_spec(), state, "n3")
+    assert "/var/lib/etcd on n3 is full" in describe_unhealthy(cluster_spec(), state, "n3").problem
 
     # On a full disk, etcd reports intact data as damaged.
     journal = ['{"MESSAGE": "{\\"level\\":\\"fatal\\",\\"msg\\":\\"failed to recover v3 backend\\"}"}']

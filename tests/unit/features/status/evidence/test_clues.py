@@ -8,31 +8,24 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
 from etcdctl_remote.features.status.evidence import gather
 from etcdctl_remote.features.status.evidence.causes import cause_in
 from etcdctl_remote.features.status.evidence.clues import clues
 from etcdctl_remote.features.status.evidence.excerpt import Excerpt, excerpt
-from etcdctl_remote.features.status.evidence.gather import HostEvidence, NamedPath
-from etcdctl_remote.features.status.evidence.unit_options import UnitOption, in_force
-from etcdctl_remote.observed.diagnosis.log_reader import Failure, find_failure
-from etcdctl_remote.observed.host.unit_state import UnitConfig, UnitState
+from etcdctl_remote.features.status.evidence.gather import NamedPath
+from etcdctl_remote.observed.diagnosis.log_reader import find_failure
+from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import Data, HostState
 from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
+from tests.unit.features.status.evidence.members import CONFIG, DROP_IN, member
 from tests.unit.observed.failed_starts import entry, zap
 
-DROP_IN = "/etc/systemd/system/etcd.service.d/a.conf"
-CONFIG = UnitConfig(data="/var/lib/etcd", wal="", config="", etcdctl="", endpoint="")
 READ_ONLY = Excerpt(etcd=("open /var/lib/etcd/.touch: read-only file system",))
 # The path in that error. `entry` is the nearest part of it that exists.
 TOUCH = NamedPath("/var/lib/etcd/.touch", entry="/var/lib/etcd", owner="etcd:etcd", mode="700")
-
-
-def member(node, *lines, **fields):
-    """Return the evidence on a member that has exited, and whose drop-in has these lines."""
-    options = (UnitOption(*line.split("=", 1), DROP_IN, number) for number, line in enumerate(lines, 1))
-    observed = HostState(node, installed=CONFIG, failure=Failure((), ended=True))
-    return HostEvidence(observed, setup=None, options=in_force(options), **fields)
 
 
 def texts(all_clues, label):
@@ -59,7 +52,7 @@ def test_without_a_working_member_the_options_that_confine_etcd_are_shown():
 
 def test_the_sandbox_is_blamed_for_a_read_only_directory_unless_its_disk_is_mounted_so():
     strict = member("n3", "ProtectSystem=strict", log=READ_ONLY, paths=(TOUCH,))
-    assert cause_in(strict).fix.startswith(f"add ReadWritePaths=/var/lib/etcd to {DROP_IN}")
+    assert str(cause_in(strict).fix).startswith(f"add ReadWritePaths=/var/lib/etcd to {DROP_IN}")
     assert cause_in(replace(strict, paths=(replace(TOUCH, read_only_mount="/var"),))) is None
     # Unlike `strict`, `full` leaves /var writable.
     assert cause_in(member("n3", "ProtectSystem=full", log=READ_ONLY, paths=(TOUCH,))) is None
@@ -91,6 +84,41 @@ def test_a_plain_last_line_is_shown_although_no_rule_knows_it():
     assert excerpt(journal, HostState("n3")) == Excerpt(
         systemd=("Failed with result 'exit-code'.",), etcd=("the moon is full",)
     )
+
+
+@pytest.mark.parametrize(
+    "first_line", ["fatal error: failed to reserve page summary memory", "SIGSYS: bad system call"]
+)
+def test_of_a_crash_the_first_line_is_shown_and_no_register(first_line):
+    trace = ("PC=0x40720e m=0 sigcode=1", "goroutine 1 [running]:", "runtime.main()", "gs     0x0")
+    failed = entry("etcd.service: Failed with result 'exit-code'.", systemd=True)
+    assert excerpt([*map(entry, (first_line, *trace)), failed], HostState("n3")).etcd == (first_line,)
+    # The journal's last lines may begin in the middle of a long trace.
+    assert excerpt([*map(entry, trace[1:]), failed], HostState("n3")).etcd == ()
+
+
+KILLED_STOP = (
+    "Stopping etcd.service - etcd...",
+    "etcd.service: State 'stop-sigterm' timed out. Killing.",
+    "etcd.service: Main process exited, code=killed, status=9/KILL",
+    "etcd.service: Failed with result 'timeout'.",
+    "Stopped etcd.service - etcd.",
+)
+
+
+def test_a_failed_dependency_is_shown_and_not_the_kill_that_ended_the_stop_before():
+    declined = "Dependency failed for etcd.service - etcd."
+    journal = [zap("info", "serving"), *(entry(text, systemd=True) for text in (*KILLED_STOP, declined))]
+    failure = find_failure("n3", journal)
+    assert (failure.means, failure.lines) == ("systemd cannot run etcd", (declined,))
+    host = HostState("n3", data=Data.MEMBER, failure=failure)
+    assert excerpt(journal, host) == Excerpt(systemd=(declined,), could_not_run=True)
+
+
+def test_a_kill_that_ends_a_stop_is_no_failed_start():
+    journal = [zap("info", "serving"), *(entry(text, systemd=True) for text in KILLED_STOP)]
+    assert find_failure("n3", journal) is None
+    assert excerpt(journal, HostState("n3")) == Excerpt()
 
 
 def test_a_failed_start_is_no_evidence_once_the_next_has_got_further():

@@ -4,15 +4,19 @@ from __future__ import annotations
 
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.features.status.views.findings import blocks_of, findings_document
-from etcdctl_remote.values.basis import Basis
-from etcdctl_remote.values.codes import Coded
-from etcdctl_remote.values.finding import Clue, Layer
+from etcdctl_remote.values.finding import Clue, Finding
+from etcdctl_remote.values.fix import NO_FIX, by_hand, on_host, run, see, steps, when
+from tests.unit.observed.host_states import healthy_hosts, serving_host, status_of
+
+MEND_AND_START = by_hand("mend it").then(run("start"))
 
 
-def down_finding(node, fix="mend it, then run `start`", log_line="open /x: denied"):
+def down_finding(node, fix=MEND_AND_START, log_line="open /x: denied"):
     """Return the finding that a member is down, with a line of its log as the evidence."""
-    advice = Coded("unhealthy", f'{node} is down. Its log says:\n      "{log_line}"').with_fix(fix)
-    return StatusFinding(advice, Layer.MEMBER, Basis.SEEN, (node,), (Clue("etcd says", log_line),))
+    evidence = (Clue("etcd says", log_line),)
+    return Finding(
+        "unhealthy", f"{node} is down", steps(fix), nodes=(node,), log=(log_line,), evidence=evidence
+    )
 
 
 def render(*findings, width=None):
@@ -30,7 +34,7 @@ def test_the_same_finding_on_several_hosts_is_one_block():
 
 
 def test_each_host_keeps_the_task_that_names_it():
-    lines = render(*(down_finding(node, f"run `replace-node --name {node}`") for node in ("n1", "n2")))
+    lines = render(*(down_finding(node, run("replace-node", name=node)) for node in ("n1", "n2")))
     assert lines[-2:] == [
         "  run           `replace-node --name n1`",
         "  run           `replace-node --name n2`",
@@ -50,26 +54,55 @@ def test_a_command_is_advised_once():
     ]
 
 
-def test_a_sentence_without_parts_is_split_at_its_first_command():
-    """This advice has no separate fix, as `with_fix` would give it."""
-    advice = Coded(
-        "no-tls", "members talk without TLS: set `tls.peers: on` under `tls`, then run `deploy` or `start`"
-    )
-    assert render(StatusFinding(advice, Layer.WARNING, Basis.SEEN)) == [
+def test_each_step_has_one_row_whatever_its_text_quotes():
+    fix = by_hand("set `tls.peers: on` under `tls`. Keep `ca`").then(run("deploy")).or_else(run("start"))
+    assert render(Finding("no-tls", "members talk without TLS", fix, details=("Anybody can join",))) == [
         "→ members talk without TLS",
-        "  fix           set `tls.peers: on` under `tls`",
+        "  Anybody can join",
+        "  fix           set `tls.peers: on` under `tls`. Keep `ca`",
         "  then run      `deploy`",
-        "  or            `start`",
+        "  or run        `start`",
     ]
 
 
+def test_a_condition_stands_above_its_command_and_the_host_behind_it():
+    fix = steps(
+        see("logs"), when("if it is full", on_host("n1", "df").which("lists it")), when("otherwise", "wait")
+    )
+    assert render(down_finding("n1", fix))[2:] == [
+        "  see           `logs`",
+        "                if it is full,",
+        "  run           `df` on n1, which lists it",
+        "                otherwise, wait",
+    ]
+
+
+def test_the_fix_for_a_nearly_full_quota_is_shown_in_whole_steps():
+    nearly_full = serving_host("n1", db_size=1900 << 20, db_in_use=1900 << 20)
+    assert render(*status_of({**healthy_hosts(), "n1": nearly_full}).findings) == [
+        "→ the database of n1 fills 92 % of its quota (92 % in use)",
+        "  fix           delete keys, to stay below its 2 GiB",
+        "  or            raise `settings.quota-backend-bytes`",
+        "  and run       `deploy`",
+        "                if `usage` shows that old history fills it,",
+        "  run           `compact --revision 5`",
+        "  then run      `defrag`",
+    ]
+
+
+def test_without_a_fix_only_the_problem_and_the_log_are_shown():
+    unknown = Finding("unhealthy", "n1 is down", NO_FIX, nodes=("n1",), log=("boom",))
+    assert render(unknown) == ["→ n1 is down", "  etcd says     boom"]
+    assert findings_document(blocks_of([unknown]))[0]["fixes"] == []
+
+
 def test_a_quotation_is_wrapped_and_a_command_never():
-    command = "`sudo mount -o remount,rw /var/lib/etcd`"
+    command = "sudo mount -o remount,rw /var/lib/etcd"
     lines = render(
-        down_finding("n1", f"run {command}", log_line='"one two three four five six seven"'), width=40
+        down_finding("n1", on_host("", command), log_line='"one two three four five six seven"'), width=40
     )
     # Only the command is wider than the terminal.
-    assert [line for line in lines if len(line) > 40] == [f"    {command}"]
+    assert [line for line in lines if len(line) > 40] == [f"    `{command}`"]
 
 
 def test_json_has_the_parts():

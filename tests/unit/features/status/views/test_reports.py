@@ -19,7 +19,7 @@ from etcdctl_remote.observed.health import EndpointHealth, HealthReport, StatusR
 from etcdctl_remote.observed.host.findings import CheckResult, Grade, document
 from etcdctl_remote.observed.member.etcdctl import milliseconds
 from etcdctl_remote.values.codes import Coded
-from etcdctl_remote.values.finding import Layer
+from etcdctl_remote.values.finding import Finding, Layer
 
 # `tolerates` is how many more voters may be lost; -1 means no quorum, and None unknown.
 STATUS = Status(
@@ -57,7 +57,7 @@ STATUS = Status(
         StatusRow("n3", 0xA3, "unreachable", error=Coded("unreachable", "timed out")),
         StatusRow(None, 0xA4, "unstarted", error="a stranger"),
     ),
-    findings=tuple(seen_findings(Layer.MEMBER, [Coded("behind", "do something")])),
+    findings=(Finding("behind", "do something"),),
     unhealthy=("n3",),
 )
 # A cluster of which only the unreachable n3 is listed.
@@ -119,8 +119,8 @@ def test_unknown_quorum_is_not_shown_as_lost() -> None:
 
 
 def test_trouble_is_red_on_a_terminal() -> None:
-    due = seen_findings(Layer.WARNING, [Coded("certificate-expiring", "renew it")], "n2")
-    text = reports.status_table(replace(STATUS, findings=tuple(due))).text(ansi)
+    due = Finding("certificate-expiring", "renew it", nodes=("n2",), layer=Layer.WARNING)
+    text = reports.status_table(replace(STATUS, findings=(due,))).text(ansi)
     assert "\x1b[31m12" not in reports.status_table(STATUS).text(ansi), "a short-lived one that is not due"
     # The escape code 32 is green, and 31 is red.
     assert "\x1b[32mleader\x1b[0m" in text
