@@ -82,7 +82,9 @@ def certificate_causes(evidence: ConnectionEvidence) -> Iterator[Finding]:
 
 
 def _first_fault(evidence: ConnectionEvidence, check: _Check) -> Finding | None:
-    causes = filter(None, (_trust_fault(evidence, check), _date_fault(check), _usage_or_name_fault(check)))
+    causes = filter(
+        None, (_trust_fault(evidence, check), _date_fault(check), _usage_or_name_fault(evidence, check))
+    )
     return min(causes, key=lambda cause: not cause.basis.is_decisive, default=None)  # inferred ones come last
 
 
@@ -265,13 +267,13 @@ def _advise_renewal(path: str) -> Fix:
     return steps(f"renew {path}", "if that time is wrong, set the clock instead")
 
 
-def _usage_or_name_fault(check: _Check) -> Finding | None:
+def _usage_or_name_fault(evidence: ConnectionEvidence, check: _Check) -> Finding | None:
     leaf = check.chain[0]
     if not usable_as(leaf, check.usage):
         problem = f"may not be used as a {check.usage} certificate, so {check.audience} reject it"
         usages = "serverAuth and clientAuth" if check.side is Port.PEER else "serverAuth"
         return check.cause(problem, f"issue {check.path} again with the usages {usages}")
-    reachable = (url for url in check.urls if _url_leads_to(check.owner, url))
+    reachable = (url for url in check.urls if _url_leads_to(evidence, check.owner, url))
     lacking = [url.host for url in reachable if url.has_tls and not valid_for(leaf, url.host)]
     if not lacking:
         return None
@@ -285,10 +287,12 @@ def _usage_or_name_fault(check: _Check) -> Finding | None:
     )
 
 
-def _url_leads_to(member: MemberFacts, url: Url) -> bool:
+def _url_leads_to(evidence: ConnectionEvidence, member: MemberFacts, url: Url) -> bool:
     """Whether a URL leads to the member. If it does not, the URL is at fault, not the certificate."""
     own = {*member.setup.addresses, *map(str, member.host.addresses)}
-    return url.host in own or not (url.is_local or url.is_address)
+    attempts = [attempt for attempt in evidence.attempts if attempt.path.url == url]
+    resolves_nowhere = attempts and all(attempt.unresolved for attempt in attempts)
+    return url.host in own or not (url.is_local or url.is_address or resolves_nowhere)
 
 
 def rejection(evidence: ConnectionEvidence, attempt: Attempt) -> Finding | None:
