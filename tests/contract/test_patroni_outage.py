@@ -208,7 +208,7 @@ def test_a_rerun_with_nothing_to_do_ends_the_pause_of_a_killed_task(cluster):
     with pytest.raises(Crash):
         cluster.run(error=Crash())
     (advice,) = resume.still_paused(cluster.session)
-    assert "a is the primary. Run `start`" in advice
+    assert "a is the primary; run `start`" in advice.sentence
     cluster.run(Plan("deploy"))
     assert cluster.scope.config == CONFIG
 

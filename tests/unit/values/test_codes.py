@@ -95,11 +95,11 @@ def split_codes(codes: str) -> set[str]:
     return {code.strip() for code in codes.split(",")}
 
 
-def arguments(function: str, position: int) -> Iterator[str]:
-    """Yield the strings that the package passes to `function` as the argument at `position`."""
+def arguments(function: str, position: int, among: int = 1) -> Iterator[str]:
+    """Yield the strings that the package passes to `function` at `position`, in calls with at least `among` arguments."""
     for module in modules():
         for call in find_all(module, ast.Call):
-            if name_of(call.func) == function:
+            if name_of(call.func) == function and len(call.args) + len(call.keywords) >= among:
                 yield from texts(call.args[position], module)
 
 
@@ -168,7 +168,8 @@ def test_the_manual_explains_each_code_of_allow() -> None:
 
 
 def test_the_names_of_checks_are_unchanged() -> None:
-    assert {*arguments("CheckResult", position=1), *arguments("finding", position=0)} == split_codes(CHECKS)
+    of_hosts = arguments("finding", position=0, among=3)  # other methods of that name take no grade
+    assert {*arguments("CheckResult", position=1), *of_hosts} == split_codes(CHECKS)
 
 
 def test_the_verdicts_on_certificates_are_unchanged() -> None:

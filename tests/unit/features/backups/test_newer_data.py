@@ -292,7 +292,7 @@ def test_members_that_were_all_rolled_back_do_not_outrank_the_backup_by_new_writ
 def test_the_warning_stays_while_the_host_is_unreachable(operator):
     operator.status()
     operator.deployment.lose("n3")
-    assert "To get those writes back, make n3 reachable" in operator.status().advice[0]
+    assert "; to get those writes back, make n3 reachable" in operator.status().advice[0]
 
 
 def test_the_warning_stays_after_the_node_is_deleted_from_the_inventory(operator):
@@ -302,7 +302,7 @@ def test_the_warning_stays_after_the_node_is_deleted_from_the_inventory(operator
     cluster = operator.deployment.cluster
     operator.deployment.cluster = replace(cluster, nodes=cluster.nodes[:2])
 
-    assert "To get those writes back, put n3 back into the inventory" in operator.status().advice[0]
+    assert "; to get those writes back, put n3 back into the inventory" in operator.status().advice[0]
 
     # Only an accepted backup gives those writes up.
     assert not operator.save_backup().manifest.counts

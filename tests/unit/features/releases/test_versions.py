@@ -72,9 +72,9 @@ def test_advisory_fixed_only_in_the_next_minor_version_gets_advice(
 @pytest.mark.parametrize(
     ("start", "target", "commands"),
     [
-        ("3.6.18", "3.7.5", "`upgrade --to 3.7.5` (or `downgrade --to 3.6`)"),
-        ("3.6.12", "3.7.0", "`upgrade --to 3.7.0` (or `downgrade --to 3.6`)"),
-        ("3.6.12", "3.6.13", "`upgrade --to 3.6.13` (or `downgrade --to 3.6.12`)"),
+        ("3.6.18", "3.7.5", "run `upgrade --to 3.7.5`, or `downgrade --to 3.6`"),
+        ("3.6.12", "3.7.0", "run `upgrade --to 3.7.0`, or `downgrade --to 3.6`"),
+        ("3.6.12", "3.6.13", "run `upgrade --to 3.6.13`, or `downgrade --to 3.6.12`"),
     ],
 )
 def test_paused_upgrade_is_reported_with_advice_to_continue(
@@ -85,10 +85,10 @@ def test_paused_upgrade_is_reported_with_advice_to_continue(
     upgrade.upgrade(deployment.session(), consent, upgrade.UpgradeRequest(Version.parse(target), pause=True))
     first, *others = look_up_versions(reload_inventory(deployment).session()).advice
     assert first == (
-        f"the inventory asks for {start}, but members run {start} and {target}: {commands} brings all members to one version"
+        f"the inventory asks for {start}, but members run {start} and {target}: {commands} to bring all members to one version"
     )
     assert not [line for line in others if "downgrade" in line]
-    with pytest.raises(Refused, match=re.escape(f"{commands} brings all members to one version")):
+    with pytest.raises(Refused, match=re.escape(f"{commands} to bring all members to one version")):
         deployment.deploy()
 
 

@@ -113,7 +113,7 @@ def test_alarm_stays_if_the_keys_alone_fill_the_quota(make_deployment: Deploymen
         run_resolve(deployment)
     # The run stops after the first defragmentation, that of n2, which has freed only 1 MiB.
     assert caught.value.hosts == {"n2": "2 GiB of 2 GiB"}
-    assert "raise `settings.quota-backend-bytes` and run `deploy`" in caught.value.hint
+    assert "raise `settings.quota-backend-bytes`, and run `deploy`" in caught.value.hint
     assert world.alarms
     assert {name: each.file for name, each in world.databases.items()} == {"n1": 2050, "n2": 2049, "n3": 2050}
 
@@ -285,6 +285,6 @@ def test_alarms_are_listed_by_member_with_advice(make_deployment: DeploymentFact
         ("CORRUPT", "the cluster"),
         ("CORRUPT", "member ff"),
     ]
-    assert all("`alarms.resolve`" in each.fix for each in report.active)
+    assert all("`alarms.resolve`" in str(each.fix) for each in report.active)
     world.stop_all()
     assert not alarms(database_session(deployment)).known
