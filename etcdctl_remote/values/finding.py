@@ -115,9 +115,13 @@ class Finding:
     @property
     def sentence(self) -> Coded:
         """All of it as one text, for JSON and for messages."""
-        advice = f"{self.description}; {self.fix}" if self.fix else self.description
-        unsaid = [f"{clue.label}: {clue.text}" for clue in self.evidence if clue.text not in advice]
-        return Coded(self.code, f"{advice}. Seen: {'; '.join(unsaid)}" if unsaid else advice)
+        text = f"{self.description}; {self.fix}" if self.fix else self.description
+        unsaid = [f"{clue.label}: {clue.text}" for clue in self.evidence if clue.text not in text]
+        return Coded(self.code, f"{text}. Seen: {'; '.join(unsaid)}" if unsaid else text)
+
+    def sentence_beside(self, node: str) -> str:
+        """The sentence for a line that names the node already."""
+        return self.sentence.removeprefix(f"{node}: ")
 
     def __str__(self) -> str:
         return str(self.sentence)

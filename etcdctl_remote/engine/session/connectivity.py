@@ -40,7 +40,7 @@ class Connectivity:
     def _sentences(self, node: str, causes: Collection[Finding]) -> Iterator[str]:
         for cause in causes:
             if cause.node == node:
-                yield wording.merged(self.evidence, [cause], self.wording).sentence.removeprefix(f"{node}: ")
+                yield wording.merged(self.evidence, [cause], self.wording).sentence_beside(node)
 
 
 def follow_connections(

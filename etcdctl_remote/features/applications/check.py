@@ -145,6 +145,6 @@ def _from_clients(session: Session, members: Sequence[MemberDemands]) -> Iterato
         )
     for name, report in reports.items():
         for finding in report.findings:
-            yield CheckResult(name, "application", Grade.WARN, finding.sentence.removeprefix(f"{name}: "))
+            yield CheckResult(name, "application", Grade.WARN, finding.sentence_beside(name))
         if not report.findings:
             yield CheckResult(name, "application", Grade.PASS, f"it reaches {join_words(report.reached)}")

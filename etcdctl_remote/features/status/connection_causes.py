@@ -23,7 +23,7 @@ from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.state import ClusterState, quorum
 from ...values.finding import ANY_MEMBER_FAULT, Finding, Layer, Trait, anywhere, consequences
 from . import fault_tolerance
-from .connection_faults import ConnectionFaults, ConnectionScope
+from .connection_report import ConnectionFaults, ConnectionScope
 
 
 def find_connection_causes(session: Session, state: ClusterState, scope: ConnectionScope) -> ConnectionFaults:

@@ -5,8 +5,8 @@ A cluster that looks healthy gets one connection to each client URL. The full te
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...desired.inventory.abilities import has_store
@@ -21,7 +21,8 @@ from ...observed.state import ClusterState
 from ...values.basis import Basis
 from ...values.finding import Finding, Layer, Trait, anywhere, consequences
 from . import fault_tolerance
-from .client_urls import WorkingUrls, doubts_client_urls
+from .client_urls import doubts_client_urls
+from .connection_report import ConnectionFaults, ConnectionScope
 from .former_addresses import address_faults
 from .status_advice import CERTIFICATES, cut_off_by_certificate
 
@@ -30,25 +31,6 @@ _AT_FORMER_ADDRESS = (
     "first-identity", "not-in-inventory",
 )  # fmt: skip
 """The codes of what fails while a member uses an address that its host has lost. Wrong data is never among them."""
-
-
-@dataclass(frozen=True)
-class ConnectionScope:
-    """What the test of the connections starts from."""
-
-    working_urls: WorkingUrls  # the result of one connection to each client URL
-    left_out: Collection[str] = ()
-    """The nodes that need no test, such as those in the middle of a change."""
-    revision_fell: bool = False  # whether the revision is lower than this computer has seen before
-    restoring: bool = False
-    """Whether a restore is unfinished. The members then have different data on purpose."""
-
-
-@dataclass(frozen=True)
-class ConnectionFaults:
-    findings: Sequence[Finding] = ()
-    links: Mapping[tuple[str, str], str] = field(default_factory=dict)
-    """The outcome of a connection between peers, by source and target node; empty if all get through."""
 
 
 def connection_faults(

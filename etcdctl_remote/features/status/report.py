@@ -11,7 +11,6 @@ from ...observed.certificates.expiry import EXPIRY_WINDOW
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.faults import Fault, diagnose, member_of_row
 from ...observed.diagnosis.mixed_versions import version_key
-from ...observed.diagnosis.selection import select
 from ...observed.diagnosis.split import describe_split
 from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.health import StatusRow
@@ -20,6 +19,7 @@ from ...observed.rows import alarms_by_member, outside_code, rows
 from ...observed.state import ClusterState, quorum
 from ...values.codes import Coded
 from ...values.finding import Finding, Layer
+from .selection import select
 from .status_advice import advise
 
 if TYPE_CHECKING:

@@ -19,7 +19,6 @@ from ...observed.certificates.unloadable_files import with_unusable
 from ...observed.clients.old_port import last_on_old_port
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.best_copy import DataDoubt, advise_rebuild
-from ...observed.diagnosis.selection import select
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Generation
 from ...values.finding import ANY_MEMBER_FAULT, Finding, Layer, Trait, consequences, in_layer
@@ -33,7 +32,8 @@ from ..unfinished.running import describe_running
 from . import fault_tolerance
 from .auth_faults import AuthFindings, ask_about_auth, not_checked
 from .client_urls import try_client_urls
-from .connection_faults import ConnectionFaults, ConnectionScope, connection_faults
+from .connection_faults import connection_faults
+from .connection_report import ConnectionFaults, ConnectionScope
 from .during_restore import advise_during_restore
 from .log_events import SLOW, Log
 from .open_access import unfinished_revocation, working_keys
@@ -43,6 +43,7 @@ from .rejected_clients import rejected_clients
 from .renewal import advise_renewal, days_left, used_leaves
 from .report import Status
 from .report import status as report
+from .selection import select
 from .stop_signals import MINUTE, find_told_to_stop, read_recent_logs
 from .write_trial import write_faults
 

@@ -20,7 +20,6 @@ from ...observed.diagnosis.mixed_versions import (
 )
 from ...observed.diagnosis.new_address import outdated_peer_urls
 from ...observed.diagnosis.other_clusters import advise_other_clusters, several_clusters
-from ...observed.diagnosis.selection import EXPLAINED_OUTAGE
 from ...observed.diagnosis.split import describe_split
 from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.health import StatusRow
@@ -30,6 +29,7 @@ from ...observed.state import ClusterState, quorum
 from ...values.finding import Consequences, Finding, Layer, anywhere, consequences
 from ...values.fix import NO_FIX, by_hand, run, steps, when
 from ...values.quantities import size
+from .selection import EXPLAINED_OUTAGE
 
 CERTIFICATES = "certificates"
 """The topic of a finding on all certificates of a node."""

@@ -2,5 +2,5 @@
 
 Start with `member_cause.py`.
 
-Each rule yields a `Finding`, and `selection.py` chooses those that `status` shows.
+Each rule yields a `Finding`, and `features/status/selection.py` chooses those that `status` shows.
 """

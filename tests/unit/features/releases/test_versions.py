@@ -85,7 +85,8 @@ def test_paused_upgrade_is_reported_with_advice_to_continue(
     upgrade.upgrade(deployment.session(), consent, upgrade.UpgradeRequest(Version.parse(target), pause=True))
     first, *others = look_up_versions(reload_inventory(deployment).session()).advice
     assert first == (
-        f"the inventory asks for {start}, but members run {start} and {target}: {commands} to bring all members to one version"
+        f"the inventory asks for {start}, but members run {start} and {target}: "
+        f"{commands} to bring all members to one version"
     )
     assert not [line for line in others if "downgrade" in line]
     with pytest.raises(Refused, match=re.escape(f"{commands} to bring all members to one version")):

@@ -7,7 +7,7 @@ from dataclasses import replace
 from etcdctl_remote.engine.rollout.pending_change import put_aside_by_change
 from etcdctl_remote.features.status.connection_faults import _about_former_address
 from etcdctl_remote.features.status.report import status
-from etcdctl_remote.observed.diagnosis.selection import select
+from etcdctl_remote.features.status.selection import select
 from etcdctl_remote.observed.host.addresses import AddressFault
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.values.finding import Finding, Layer

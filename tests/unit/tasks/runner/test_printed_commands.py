@@ -251,7 +251,10 @@ def test_no_message_has_a_command_outside_backticks():
     """A command outside backticks would get no inventory flag, and would not be tested."""
     names = "|".join(map(re.escape, TASKS))
     # Matches `TASK --flag`, `run TASK` or `use TASK` at the end of a phrase, and `deploy again`.
-    bare = re.compile(rf"[ (]({names}) --[a-z]|\b(?:run|use) ({names})(?: and|[,.;]|$)|\bdeploy again\b")
+    # The line of a fix for a host's shell gets its backticks later.
+    bare = re.compile(
+        rf"(?<!systemctl)[ (]({names}) --[a-z]|\b(?:run|use) ({names})(?: and|[,.;]|$)|\bdeploy again\b"
+    )
     bare_commands = [
         f"{place}: {text}" for place, text in messages() if bare.search(re.sub("`[^`]*`", "", text))
     ]

@@ -10,7 +10,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.observed.diagnosis.selection import ABOUT_DATA, select
+from etcdctl_remote.features.status.selection import ABOUT_DATA, select
 from etcdctl_remote.values.basis import Basis
 from etcdctl_remote.values.finding import ANY_MEMBER_FAULT, Clue, Finding, Layer, anywhere, consequences
 from etcdctl_remote.values.fix import NO_FIX, run
