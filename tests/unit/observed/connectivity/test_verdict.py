@@ -219,13 +219,18 @@ def test_a_file_that_cannot_be_loaded_explains_the_exit(cluster):
             "--election-timeout[9ms] should be at least as 5 times as --heartbeat-interval",
         ),
         ("log-level", "loud", 'panic: unrecognized level: "loud"'),
-        ("no(pe", "1", "flag provided but not defined: -no(pe"),
     ],
 )
 def test_an_exit_names_the_setting_that_the_log_mentions(cluster, flag, value, line):
     cluster.set_flag("n2", flag, value)
     cluster.crash("n2", line)
     assert_one_advice(cluster, line, f"--{flag} in the unit is {value} on n2, but not set on n1")
+
+
+def test_a_flag_that_no_etcd_knows_is_named_without_its_value(cluster):
+    cluster.set_flag("n2", "no(pe", "hunter2")
+    cluster.crash("n2", "flag provided but not defined: -no(pe")
+    assert "hunter2" not in assert_one_advice(cluster, "; correct --no(pe in the unit, then run `start`")
 
 
 @pytest.mark.parametrize(
