@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from typing import ParamSpec
 
 _P = ParamSpec("_P")
@@ -22,17 +22,8 @@ class Coded(str):
         instance.code = code
         return instance
 
-    def with_text(self, sentence: str) -> Coded:
-        """Return another sentence with the same code."""
-        return type(self)(self.code, sentence)
-
     def __getnewargs__(self) -> tuple[str, str]:  # type: ignore[override]  # for copy and pickle
         return self.code, str(self)
-
-
-def with_code(code: str, sentences: Iterable[str]) -> Iterator[Coded]:
-    """Give several sentences the same code."""
-    return (Coded(code, sentence) for sentence in sentences)
 
 
 def reports(code: str) -> Callable[[Callable[_P, Mapping[str, str]]], Callable[_P, dict[str, str]]]:

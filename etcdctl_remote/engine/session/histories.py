@@ -18,7 +18,7 @@ from ...observed.diagnosis.other_clusters import own_cluster_ids, several_cluste
 from ...observed.host.change_record import Author, Entry
 from ...observed.state import ClusterState, Data, HostState
 from ...values.finding import Finding
-from ...values.fix import Fix, on_host, run, see, steps, when
+from ...values.fix import on_host, run, see, steps, when
 from ...values.quantities import join_words
 from .records import Records
 
@@ -46,15 +46,10 @@ class Expulsion:
 class HistoryDoubt:
     """Why the members that answer may not be the cluster."""
 
-    seen: str
-    fix: Fix
+    finding: Finding
     several_answer: bool
     """Whether more than one history answers. Otherwise only the older one does."""
     expulsion: Expulsion | None = None
-
-    @property
-    def finding(self) -> Finding:
-        return Finding(CODE, self.seen, self.fix)
 
 
 def find_doubt(cluster: ClusterSpec, records: Records, state: ClusterState) -> HistoryDoubt | None:
@@ -68,20 +63,19 @@ def find_doubt(cluster: ClusterSpec, records: Records, state: ClusterState) -> H
         return _doubt_of_expelled(cluster, expulsion, several_answer=several_answer)
     if several_answer:
         fix = see("status").which("shows how to tell which one is in use, and how to end the other")
-        return HistoryDoubt(several_clusters(state), fix, several_answer=True)
+        return HistoryDoubt(Finding(CODE, several_clusters(state), fix), several_answer=True)
     return None
 
 
 def _doubt_of_expelled(cluster: ClusterSpec, expulsion: Expulsion, *, several_answer: bool) -> HistoryDoubt:
-    disable = on_host(join_words(expulsion.nodes), "sudo systemctl disable --now etcd").which(
-        "keeps the data"
-    )
-    fix = steps(disable, when("if this inventory is older than that change", FETCH))
-    if several_answer:
-        return HistoryDoubt(f"two histories of {cluster.name} answer: {expulsion}", fix, True, expulsion)
-    give_up = run("replace-node", name=expulsion.successor).remark("to give up the new one")
-    fix = steps(fix, when("only if the old history is the one in use", give_up))
-    return HistoryDoubt(f"an old history of {cluster.name} answers: {expulsion}", fix, False, expulsion)
+    disable = on_host(join_words(expulsion.nodes), "sudo systemctl disable --now etcd")
+    fix = steps(disable.which("keeps the data"), when("if this inventory is older than that change", FETCH))
+    seen = f"two histories of {cluster.name} answer: {expulsion}"
+    if not several_answer:
+        seen = f"an old history of {cluster.name} answers: {expulsion}"
+        give_up = run("replace-node", name=expulsion.successor).remark("to give up the new one")
+        fix = steps(fix, when("only if the old history is the one in use", give_up))
+    return HistoryDoubt(Finding(CODE, seen, fix), several_answer, expulsion)
 
 
 def find_expulsion(records: Records, state: ClusterState, among: Collection[str]) -> Expulsion | None:

@@ -47,7 +47,8 @@ def choose_history(cluster: ClusterSpec, records: Records, state: ClusterState, 
             names = set(ids[id])
             return node in names, not names.isdisjoint(state.serving), names.isdisjoint(expelled), len(names)
 
-        return ChosenHistory(_only(state, max(ids, key=rank, default=None)), doubt.seen, str(doubt.fix))
+        chosen = _only(state, max(ids, key=rank, default=None))
+        return ChosenHistory(chosen, doubt.finding.problem, str(doubt.finding.fix))
     if not has_store(cluster):
         return ChosenHistory(state)
     if own_ids := own_cluster_ids(state, len(cluster.nodes)):

@@ -48,11 +48,6 @@ class Versions:
     date: str
     """The date of the built-in table."""
 
-    @property
-    def running(self) -> dict[str, Version]:
-        """What is known to run, by node."""
-        return {node.name: node.runs for node in self.nodes if node.runs}
-
 
 def look_up_versions(session: Session) -> Versions:
     """Look at every reachable node. Nothing is claimed about the others."""

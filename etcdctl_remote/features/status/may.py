@@ -24,7 +24,7 @@ from ...plan.quorum_gate import Act, Intent, Verdict
 from ...plan.quorum_view import QuorumView, quorum_view
 from ...plan.step import Step, ignore_progress
 from ...remote.lock import beside
-from ...values.codes import Coded, with_code
+from ...values.codes import Coded
 from ...values.finding import Finding
 from ...values.fix import by_hand
 from ..clients.last_endpoint import last_endpoints
@@ -74,8 +74,9 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
     refusals = verdict.refusals
     if action in (Act.STOP, Act.RESTART):
         obstacles = (conditions.would_start(node)(state) for node in nodes)  # None: that member would start
-        refusals = (*refusals, *with_code("needs-repair", filter(None, obstacles)))
-        refusals = (*refusals, *with_code("last-endpoint", last_endpoints(session, set(nodes)).values()))
+        refusals = (*refusals, *(Coded("needs-repair", why) for why in obstacles if why))
+        cutting_off = last_endpoints(session, set(nodes)).values()
+        refusals = (*refusals, *(Coded("last-endpoint", why) for why in cutting_off))
         refusals = refusals or tuple(_failed_trials(session, state, nodes))
     if action in (Act.REMOVE, Act.PROMOTE) and (wrong := describe_wrong_lists(state)):
         refusals = (*refusals, wrong.sentence)

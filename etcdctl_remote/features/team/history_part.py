@@ -32,7 +32,7 @@ class HistoryPart(Part):
         if doubt and doubt.several_answer:
             raise refusal(doubt)
         if doubt and plan:
-            danger = f"{doubt.seen}. This plan goes on with the old history, which lacks all later writes"
+            danger = f"{doubt.finding.problem}. This plan goes on with the old history, which lacks all later writes"
             return Plan("").with_dangers([Danger(Circumstance.GIVES_UP_WRITES, danger)])
         return Plan("")
 

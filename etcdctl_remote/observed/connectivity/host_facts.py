@@ -30,7 +30,6 @@ class ListeningSocket:
     """None if it listens on all addresses."""
     port: int
     process: str = ""
-    pid: int = 0
 
     @property
     def is_etcd(self) -> bool:
@@ -117,10 +116,7 @@ def _listeners(lines: Sequence[str]) -> Iterator[ListeningSocket]:
         local, port, process = match.groups(default="")
         address = as_address(local)
         everywhere = address is None or address.is_unspecified
-        pid = re.search("pid=([0-9]{1,9})", match.string)
-        yield ListeningSocket(
-            None if everywhere else address, int(port), untrusted.line(process, 40), int(pid[1]) if pid else 0
-        )
+        yield ListeningSocket(None if everywhere else address, int(port), untrusted.line(process, 40))
 
 
 def _connections(lines: Sequence[str]) -> dict[int, Counter[str]]:

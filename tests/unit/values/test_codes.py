@@ -149,7 +149,7 @@ def test_the_codes_of_errors_are_unchanged() -> None:
 
 
 def test_the_codes_of_risks_refusals_and_advice_are_unchanged() -> None:
-    functions = ("Coded", "Finding", "client_fault", "with_code", "reports")
+    functions = ("Coded", "Finding", "client_fault", "reports")
     codes = {code for function in functions for code in arguments(function, position=0)}
     assert {*codes, *named_arguments("code", "other_code")} == split_codes(SENTENCES)
 

@@ -136,12 +136,10 @@ def _describe_foreign_data(desired: DesiredState, state: ClusterState, name: str
     )
 
 
-@reports("wrong-data")
 def other_members_data(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     return sentences({name: describe_other_data(state, host) for name, host in state.hosts.items()})
 
 
-@reports("several-clusters")
 def two_clusters(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     return sentences(advise_other_clusters(state))
 

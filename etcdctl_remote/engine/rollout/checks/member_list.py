@@ -21,7 +21,6 @@ from .. import pending_change
 from ..desired_state import DesiredState
 
 
-@reports("member-change-unfinished")
 def interrupted_changes(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     """Name the unfinished removal or replacement that explains why a node differs from the member list."""
     pending = pending_change.advice(desired.cluster, state)

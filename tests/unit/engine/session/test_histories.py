@@ -55,7 +55,9 @@ RECOVERED = marked(alone("n1"), NEW_ID)
 def test_one_record_outweighs_the_majority_that_it_has_left_out():
     doubt = find_doubt(CLUSTER, RECORDS, state_with(n1=RECOVERED))
     assert doubt.several_answer
-    assert doubt.seen.startswith("two histories of demo answer: n2 and n3 were left out by bob with recover")
+    assert doubt.finding.problem.startswith(
+        "two histories of demo answer: n2 and n3 were left out by bob with recover"
+    )
 
 
 def test_the_old_history_is_doubted_while_the_new_one_is_down():

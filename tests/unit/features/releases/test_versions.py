@@ -33,7 +33,9 @@ SITE = PublishedPatches("https://mirror.example")  # a release site that has no 
 def test_report_lists_advisories_and_the_upgrade_commands(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.4.23")
     report = look_up_versions(deployment.session())
-    assert report.running == dict.fromkeys(("n1", "n2", "n3"), Version(3, 4, 23))
+    assert {node.name: node.runs for node in report.nodes} == dict.fromkeys(
+        ("n1", "n2", "n3"), Version(3, 4, 23)
+    )
     assert report.advice == (
         "to fix known security holes: `upgrade --to 3.5.37`",
         f"{TO_FIX_ALL}`upgrade --to 3.7.5`, which goes through 3.5.37, 3.6.18",
@@ -161,7 +163,7 @@ def test_unreachable_node_is_listed_in_no_advisory() -> None:
     )
     deployment.lose("n2")
     report = look_up_versions(deployment.session())
-    assert report.running == {}
+    assert not any(node.runs for node in report.nodes)
     assert {name for hit in report.hits for name in hit.nodes} == {"n1", "n3"}
     assert [node.error for node in report.nodes] == ["", "no route to host", ""]
     assert report.advice == (), "no member is seen to run, but one may run on n2"
