@@ -7,21 +7,17 @@ connection. It was blocked if its outcome is "refused" or "lost" (no response); 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
 
 from ...desired.etcd.settings import SKIP_SAN
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...observed.connectivity.connections import Connection, Trial
-from ...observed.connectivity.firewall import (
-    SAVE_RULES_ADVICE,
-    HostRules,
-    advise_without_rule,
-    opening_commands,
-)
+from ...observed.connectivity.firewall import HostRules, advise_without_rule, opening_fixes
 from ...observed.connectivity.sockets import Source, is_admitted
 from ...observed.host.findings import CheckResult, Grade
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
-from ...values.fix import Fix, on_host, steps
+from ...values.fix import Fix
 from .facts import Facts
 from .names import explain_by_address, explain_by_name
 from .network_probe import Probe
@@ -90,7 +86,7 @@ def blocked_findings(
     }
     yield from dict.fromkeys(filter(None, explanations.values()))
     unexplained = [trial for trial, explanation in explanations.items() if not explanation]
-    commands = _firewall_commands(cluster, facts, [trial.conn for trial in unexplained])
+    fixes = _opening_fixes(cluster, facts, [trial.conn for trial in unexplained])
     groups: dict[tuple[str, int, str, str], list[Connection]] = {}
     for trial in unexplained:
         key = (trial.conn.target, trial.conn.port, trial.outcome, trial.reason)
@@ -107,36 +103,27 @@ def blocked_findings(
             f"port {port} of {target} ({conns[0].host}) cannot be reached from {who}: {error.lower()}; a firewall "
             f"{effect}"
         )
-        for node, hint in _opening_hints(cluster, facts, conns, commands).items():
+        for node, hint in _opening_hints(cluster, facts, conns, fixes).items():
             yield CheckResult(node, CHECK, Grade.FAIL, f"{text}; {hint}")
 
 
 def _opening_hints(
-    cluster: ClusterSpec,
-    facts: Mapping[str, Facts],
-    conns: Sequence[Connection],
-    commands: Mapping[str, Sequence[str]],
+    cluster: ClusterSpec, facts: Mapping[str, Facts], conns: Sequence[Connection], fixes: Mapping[str, Fix]
 ) -> dict[str, Fix]:
-    """Say how to open a port, for each host that may block `conns`. Its hint has all its `commands`, for other ports too."""
-    if not (nodes := _firewall_commands(cluster, facts, conns)):
-        target = conns[0].target
-        sources = [cluster.node(conn.source).bind_address for conn in conns]
-        services = _host_rules(cluster, facts, target).rules.services
-        return {target: advise_without_rule(target, services, sources, conns[0].port)}
-    return {node: steps(on_host(node, "; ".join(commands[node])), SAVE_RULES_ADVICE) for node in nodes}
+    """Say how to open a port, for each host that may block `conns`. Its hint is that in `fixes`, for other ports too."""
+    if nodes := _opening_fixes(cluster, facts, conns):
+        return {node: fixes[node] for node in nodes}
+    target = conns[0].target
+    sources = [cluster.node(conn.source).bind_address for conn in conns]
+    services = _host_rules(cluster, facts, target).rules.services
+    return {target: advise_without_rule(target, services, sources, conns[0].port)}
 
 
-def _firewall_commands(
+def _opening_fixes(
     cluster: ClusterSpec, facts: Mapping[str, Facts], conns: Iterable[Connection]
-) -> dict[str, list[str]]:
-    """List by host the commands that allow these connections in each firewall chain that may block them."""
-    by_node: dict[str, dict[str, None]] = {}
-    for conn in conns:
-        source = _host_rules(cluster, facts, conn.source)
-        target = _host_rules(cluster, facts, conn.target)
-        for node, command in opening_commands(source, target, conn.port):
-            by_node.setdefault(node, {})[command] = None
-    return {node: list(commands) for node, commands in by_node.items()}
+) -> dict[str, Fix]:
+    end = partial(_host_rules, cluster, facts)
+    return opening_fixes((end(conn.source), end(conn.target), conn.port) for conn in conns)
 
 
 def _host_rules(cluster: ClusterSpec, facts: Mapping[str, Facts], name: str) -> HostRules:

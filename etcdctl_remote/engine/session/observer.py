@@ -40,7 +40,6 @@ from ...plan.explain import explain
 from ...remote.fleet import Fleet
 from ...remote.host import Host
 from ...remote.runners import OUR_UNIT, Runner
-from ...values import untrusted
 from ...values.finding import Finding
 from ...values.fix import by_hand
 from .contact import Contact
@@ -207,8 +206,7 @@ class Observer:
         if observed and observed.old_unit:
             return self.contact.old_setups.get(node)
         if observed:
-            words = (untrusted.name_and_value(flag.removeprefix("--")) for flag in observed.unit.flags or ())
-            flags = {flag: value or "true" for flag, value in words}
+            flags = {flag: value or "true" for flag, value in observed.unit.settings.items()}
         else:
             flags = {Port.CLIENT.advertise: self.cluster.client_url(spec)} if spec.address else {}
         if Port.CLIENT.advertise not in flags:

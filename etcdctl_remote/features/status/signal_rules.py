@@ -61,8 +61,11 @@ def told_to_stop(evidence: StopEvidence) -> Finding | None:
     if isinstance(runner, StaticPod):
         return _by_kubelet(evidence, runner)
     if isinstance(runner, Unit):
-        return _by_signal(evidence) or _by_systemd(evidence)
-    return _by_engine(evidence, runner)
+        suspects = (
+            f"a cron job, timer or configuration manager that restarts {runner}, or a unit that it depends on"
+        )
+        return _by_signal(evidence) or _in_loop(evidence, [EventKind.STOPPING], suspects, ", through systemd")
+    return _in_loop(evidence, SIGNALS, f"a health check, cron job or timer that restarts {runner}")
 
 
 def _by_signal(evidence: StopEvidence) -> Finding | None:
@@ -97,28 +100,15 @@ def _by_timeout(evidence: StopEvidence, stops: Sequence[float]) -> Finding | Non
     )
 
 
-def _by_systemd(evidence: StopEvidence) -> Finding | None:
-    stops = evidence.times(EventKind.STOPPING)
+def _in_loop(
+    evidence: StopEvidence, kinds: Sequence[EventKind], suspects: str, way: str = ""
+) -> Finding | None:
+    stops = evidence.times(*kinds)
     if not (_is_loop(stops) and _stops_continue(evidence.host, stops)):
         return None
+    look = f"look on {evidence.host.node} for {suspects}"
     return _stopped(
-        evidence,
-        f"{_how_often(evidence.host, stops)}, through systemd",
-        f"look on {evidence.host.node} for a cron job, timer or configuration manager that restarts {evidence.runner}, "
-        f"or a unit that it depends on",
-        _advise_journal(evidence, stops[-1]),
-    )
-
-
-def _by_engine(evidence: StopEvidence, container: Runner) -> Finding | None:
-    stops = evidence.times(*SIGNALS)
-    if not (_is_loop(stops) and _stops_continue(evidence.host, stops)):
-        return None
-    return _stopped(
-        evidence,
-        _how_often(evidence.host, stops),
-        f"look on {evidence.host.node} for a health check, cron job or timer that restarts {container}",
-        _advise_journal(evidence, stops[-1]),
+        evidence, f"{_how_often(evidence.host, stops)}{way}", look, _advise_journal(evidence, stops[-1])
     )
 
 

@@ -116,6 +116,14 @@ def opening_commands(source: HostRules, target: HostRules, port: int) -> Iterato
             yield from ((end.node, command) for command in _nft_commands(end, side, packet))
 
 
+def opening_fixes(connections: Iterable[tuple[HostRules, HostRules, int]]) -> dict[str, Fix]:
+    """Say how each host whose rules may block these connections opens them. Each is a source, a target and a port."""
+    commands: dict[str, list[str]] = {}
+    for node, command in dict.fromkeys(pair for each in connections for pair in opening_commands(*each)):
+        commands.setdefault(node, []).append(command)
+    return {node: steps(on_host(node, "; ".join(own)), SAVE_RULES_ADVICE) for node, own in commands.items()}
+
+
 def advise_without_rule(node: str, services: Collection[str], sources: Iterable[str], port: int) -> Fix:
     """Give the ufw or firewalld commands that open a port, if one of the two is active."""
     addresses = list(dict.fromkeys(sources))

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from ...values.finding import Finding
-from ...values.fix import on_host, steps
+from ...values.fix import Fix
 from ...values.quantities import join_words
 from .attempt import Reach
-from .firewall import SAVE_RULES_ADVICE, HostRules, Rules, advise_without_rule, opening_commands
+from .firewall import HostRules, Rules, advise_without_rule, opening_fixes
 from .path_rules import Hop
 from .setup import Port
 
@@ -17,23 +17,22 @@ from .setup import Port
 def firewall_causes(blocked: Sequence[Hop], side: Port) -> Iterator[Finding]:
     """Yield a cause for each host whose rules may block these connections. If no rule does, blame the target."""
     hops: dict[str, list[Hop]] = {}
-    commands: dict[str, dict[str, None]] = {}  # by node; the inner dict is an ordered set
     for hop in blocked:
-        openings = list(opening_commands(_source_end(hop), _target_end(hop), hop.url.port))
-        for node, command in openings:
-            commands.setdefault(node, {})[command] = None
-        for node in dict.fromkeys(node for node, _ in openings) or [hop.target.node]:
+        for node in _opening_fixes([hop]) or [hop.target.node]:
             hops.setdefault(node, []).append(hop)
+    fixes = _opening_fixes(blocked)
     for node, node_hops in sorted(hops.items()):
-        if node in commands:
-            fix = steps(on_host(node, "; ".join(commands[node])), SAVE_RULES_ADVICE)
-        else:
+        if not (fix := fixes.get(node)):
             sources = [_source_end(hop).address for hop in node_hops]
             first = node_hops[0]
             fix = advise_without_rule(node, _target_end(first).rules.services, sources, first.url.port)
         code = "no-peer-link" if side is Port.PEER else "client-port-closed"
         finding = Finding(code, _describe(node_hops), fix, topic=f"firewall {side}", traits=side.trait)
         yield replace(finding.of(node, ": "), victims=_victims(node_hops, side))
+
+
+def _opening_fixes(hops: Sequence[Hop]) -> dict[str, Fix]:
+    return opening_fixes((_source_end(hop), _target_end(hop), hop.url.port) for hop in hops)
 
 
 def _source_end(hop: Hop) -> HostRules:

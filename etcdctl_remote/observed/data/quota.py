@@ -6,7 +6,6 @@ import re
 from dataclasses import replace
 
 from ...desired.inventory.model import NodeSpec
-from ...values import untrusted
 from ...values.fix import Fix, by_hand, run
 from ..diagnosis.remedies import OURS, wording_on
 from ..member import metrics
@@ -34,8 +33,7 @@ def parse_quota(setting: str) -> int | None:
 
 def running_quota(node: NodeSpec, host: HostState) -> int | None:
     """Return the quota that a member runs with; where its command line is not seen, the inventory's."""
-    flags = dict(untrusted.name_and_value(flag.lstrip("-")) for flag in host.unit.flags or ())
-    return parse_quota(flags.get(FLAG, "0") if flags else node.settings.get(FLAG, "0"))
+    return parse_quota((host.unit.settings or node.settings).get(FLAG, "0"))
 
 
 def with_reported_quota(host: HostState, page: str) -> HostState:

@@ -61,8 +61,8 @@ def leaving_v2(cluster: ClusterSpec, state: ClusterState) -> list[str]:
     """Name the members that still run with the settings which `upgrade` gave them to leave the v2 API."""
     names = []
     for name, host in state.hosts.items():
-        flags = dict(untrusted.name_and_value(flag) for flag in host.unit.flags or ())
-        has_temporary_flags = "--enable-v2" in flags and flags.get("--snapshot-count") == str(SNAPSHOT_COUNT)
+        flags = host.unit.settings
+        has_temporary_flags = "enable-v2" in flags and flags.get("snapshot-count") == str(SNAPSHOT_COUNT)
         if has_temporary_flags and cluster.node(name).settings.get("snapshot-count") != str(SNAPSHOT_COUNT):
             names.append(name)
     return names

@@ -13,7 +13,6 @@ from dataclasses import dataclass
 
 from ...desired.host import identity
 from ...remote.runners import Runner, Unit
-from ...values import untrusted
 from ...values.codes import Coded
 from ...values.finding import Finding
 from ...values.fix import NO_FIX, Fix, by_hand, on_host, run, steps, when
@@ -35,8 +34,8 @@ def started_alone(host: HostState) -> bool:
     if host.ids_in_log is None or len(host.own_members) > 1:
         return False
     cluster_id, member_id = host.ids_in_log
-    flags = dict(untrusted.name_and_value(flag) for flag in host.unit.flags or ())
-    names = {entry.partition("=")[0] for entry in flags.get("--initial-cluster", "").split(",") if entry}
+    founders = host.unit.settings.get("initial-cluster", "").split(",")
+    names = {entry.partition("=")[0] for entry in founders if entry}
     return len(names) > 1 and cluster_id == identity.cluster_id([member_id])
 
 

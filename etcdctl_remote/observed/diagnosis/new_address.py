@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
-from ...values import untrusted
 from ...values.finding import Finding
 from ...values.fix import by_hand, run
 from ..host.addresses import addresses_in
@@ -18,8 +17,7 @@ def lost_address(host: HostState) -> str:
 
     etcd's first client URL is normally the endpoint. If the host has lost that address, `lib/listens.sh` reports the last.
     """
-    flags = dict(untrusted.name_and_value(flag) for flag in host.unit.flags or ())
-    first, *others = flags.get("--listen-client-urls", "").split(",")
+    first, *others = host.unit.settings.get("listen-client-urls", "").split(",")
     if not (host.installed and others and others[-1] == host.installed.endpoint):
         return ""
     return min(addresses_in([first]) - addresses_in([others[-1]]), default="")  # the set has at most one

@@ -126,8 +126,7 @@ def _flags_before_edits(host: HostState, unit: Sequence[StartSource]) -> dict[st
     directory, from the unit's line `AssertPathExistsGlob=|DATA/member/wal/*.wal`. The host's marker gives the name.
     """
     if host.unit.flags and host.unit.digest and host.unit.digest in unit[0].text:
-        running = dict(untrusted.name_and_value(flag.lstrip("-")) for flag in host.unit.flags)
-        written = {name: running.get(name, "") for name in FIXED_FLAGS}
+        written = {name: host.unit.settings.get(name, "") for name in FIXED_FLAGS}
         if host.installed and written["data-dir"] == host.installed.data:
             del written["data-dir"]  # the same directory, though the unit may reach it by a link
     else:

@@ -11,7 +11,6 @@ from __future__ import annotations
 from dataclasses import replace
 from itertools import combinations, permutations
 
-from ...values import untrusted
 from ...values.codes import Coded, code_of
 from ...values.finding import Finding
 from ...values.fix import NO_FIX, Fix, by_hand, run, steps, when
@@ -151,9 +150,9 @@ def _has_left(host: HostState, other: HostState) -> bool:
 
 def lists_only_itself(host: HostState) -> bool:
     """Whether --initial-cluster has one name. False with --force-new-cluster, which isolates even a member with data."""
-    flags = dict(untrusted.name_and_value(flag) for flag in host.unit.flags or ())
-    names = {entry.partition("=")[0] for entry in flags.get("--initial-cluster", "").split(",")}
-    return bool(flags) and len(names) == 1 and flags.get("--force-new-cluster") != "true"
+    flags = host.unit.settings
+    names = {entry.partition("=")[0] for entry in flags.get("initial-cluster", "").split(",")}
+    return bool(flags) and len(names) == 1 and flags.get("force-new-cluster") != "true"
 
 
 def serves_alone(host: HostState) -> bool:

@@ -165,7 +165,7 @@ def _flags(host: HostState) -> Iterator[Finding]:
     """Find flags in the unit that no etcd version has. Any version counts: an upgrade writes its flags before a restart."""
     if not (host.health.ok and host.unit.flags):
         return
-    valid_flags = {flag.partition("=")[0].lstrip("-") for flag in host.unit.flags} | settings.flags().keys()
+    valid_flags = host.unit.settings.keys() | settings.flags().keys()
     if unknown := [f"--{name}" for name in host.next_start.flags if name not in valid_flags]:
         symptom = f"{Layout.UNIT} has {', '.join(unknown)}, which etcd does not know"
         yield _left_to_deploy(symptom, "to fix the unit")

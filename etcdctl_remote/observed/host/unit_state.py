@@ -74,20 +74,25 @@ class UnitState:
         return self.pid > 0
 
     @property
+    def settings(self) -> dict[str, str]:
+        """The values of `flags`, by their names without dashes."""
+        return dict(flag.lstrip("-").partition("=")[::2] for flag in self.flags or ())
+
+    @property
     def tls(self) -> TlsSpec | None:
         """Which ports use TLS, by the process's command line; None if there is no such process of ours."""
-        flags = dict(flag.partition("=")[::2] for flag in self.flags or ())
-        clients, peers = (flags.get(f"--listen-{kind}-urls", "").split(",") for kind in ("client", "peer"))
+        flags = self.settings
+        clients, peers = (flags.get(f"listen-{kind}-urls", "").split(",") for kind in ("client", "peer"))
         if not (clients[0] and peers[0]):
             return None
         tls = TlsSpec()
         if clients[0].startswith("http://"):
             tls = replace(tls, clients="off")
         elif clients[0].replace("https://", "http://") in clients:
-            preferred = flags.get("--advertise-client-urls", "").startswith("https://")
+            preferred = flags.get("advertise-client-urls", "").startswith("https://")
             tls = replace(tls, clients="preferred" if preferred else "both")
         if peers[0].startswith("http://"):
-            tls = replace(tls, peers="ready" if "--peer-cert-file" in flags else "off")
+            tls = replace(tls, peers="ready" if "peer-cert-file" in flags else "off")
         return tls
 
     @property
