@@ -14,6 +14,7 @@ from .gather import HostEvidence
 _NEVER_UNDONE = (
     "name", "data-dir", "wal-dir", "initial-*", "force-new-cluster", "config-file", "discovery*", "proxy", "v2-deprecation",
     "Bind*Paths", "TemporaryFileSystem", "*Directory", "RootImage", "EnvironmentFile", "RequiresMountsFor",
+    "*PathIsMountPoint",
 )  # fmt: skip
 """The flags and options that decide a member's data or identity. It may have run with the new value, and written data."""
 

@@ -67,7 +67,13 @@ def test_nothing_is_undone_beside_a_flag_that_decides_data_or_identity(flag):
 
 
 @pytest.mark.parametrize(
-    "line", ["BindPaths=/mnt:/data", "TemporaryFileSystem=/data", "WorkingDirectory=/mnt"]
+    "line",
+    [
+        "BindPaths=/mnt:/data",
+        "TemporaryFileSystem=/data",
+        "WorkingDirectory=/mnt",
+        "AssertPathIsMountPoint=/data",
+    ],
 )
 def test_nothing_is_undone_beside_an_option_that_moves_the_data(line):
     assert advise_undoing(failing("LimitAS=3G", line), WORKING) == NO_FIX
