@@ -202,13 +202,9 @@ def command_to_join(state: ClusterState, node: str) -> str:
 
 def _unfinished(note: PendingChange, node: str = "") -> Finding:
     fix = by_hand(f"run it again before you do anything else to {node}" if node else "run it again")
-    return Finding(
-        CODE,
-        f"`{note.command}` has not finished",
-        fix,
-        layer=Layer.MEMBER_CHANGE,
-        explains=put_aside_by_change([node] if node else ()),
-    )
+    problem = f"`{note.command}` has not finished"
+    explains = put_aside_by_change([node] if node else ())
+    return Finding(CODE, problem, fix, layer=Layer.MEMBER_CHANGE, explains=explains)
 
 
 def put_aside_by_change(nodes: Collection[str]) -> Consequences:

@@ -64,14 +64,8 @@ def _quorum_findings(cluster: ClusterSpec, state: ClusterState) -> list[Finding]
     if all_were_asked and not state.has_quorum:
         problem = f"{cluster.name} has no quorum, so no client can write"
         return [Finding("no-quorum", problem, see("status"), layer=Layer.CONNECTION)]
-    return [
-        Finding(
-            "unhealthy",
-            f"{cluster.name} may take no writes from any client",
-            see("status"),
-            layer=Layer.WARNING,
-        )
-    ]
+    problem = f"{cluster.name} may take no writes from any client"
+    return [Finding("unhealthy", problem, see("status"), layer=Layer.WARNING)]
 
 
 def _rejection_warnings(

@@ -90,9 +90,8 @@ def _application_findings(host: str, result: ApplicationResult) -> Iterator[Find
     restart = f"restart {result.name}{' unless it still works' if result.is_running else ''}"
 
     def with_restart(fault: Finding) -> Finding:
-        return (
-            replace(fault, fix=fault.fix.also(restart)) if result.fails and fault.evidence else fault
-        )  # it is about a setting
+        is_about_setting = bool(fault.evidence)
+        return replace(fault, fix=fault.fix.also(restart)) if result.fails and is_about_setting else fault
 
     return _findings(host, [(url, with_restart(fault)) for url, fault in result.faults], fails=result.fails)
 

@@ -67,11 +67,8 @@ class Fall:
         without_backup = "keep any old data directory, because no backup from before is known here"
         accept = when("if the present data is right, as after a restore by hand", run("backup", accept=True))
         fix = steps(when("to get the data back", rebuild) if rebuild else without_backup, accept)
-        return Finding(
-            "revision-fell",
-            f"the revision of {cluster} {change}: etcd has started without its data, or with older data",
-            fix,
-        )
+        problem = f"the revision of {cluster} {change}: etcd has started without its data, or with older data"
+        return Finding("revision-fell", problem, fix)
 
 
 def find_fall(baselines: Sequence[Baseline], cluster_id: int, revision: int) -> Fall | None:

@@ -197,13 +197,8 @@ def _find_loss(
     if ahead := undecided_nodes(newer):
         fell_from = max(1, *(newer[name].revision for name in ahead))  # 0 would mean no fall
         effect = ("So this backup of the serving data does not count",)
-        problems.append(
-            replace(
-                describe_newer(state, ahead),
-                details=effect,
-                fix=see("status").which("shows how to choose a side"),
-            )
-        )
+        choose = see("status").which("shows how to choose a side")
+        problems.append(replace(describe_newer(state, ahead), details=effect, fix=choose))
     if fall := revision_fall(baselines, state):
         if fall.sighting:  # journal the fall now: the backup may still fail, or prove no revision
             session.record_event(fall.sighting)

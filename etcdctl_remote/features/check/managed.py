@@ -78,11 +78,8 @@ def _member_findings(cluster: ClusterSpec, state: ClusterState) -> Iterator[Chec
             yield CheckResult(name, "member", Grade.FAIL, f"this host {wrong_data}")
         elif cause := find_cause(cluster, state, name):
             # `overrides` are settings with which the next start would change the member's identity, membership or data.
-            grade = (
-                Grade.WARN
-                if cause.has(Trait.MENDED_BY_DEPLOY) and not state.hosts[name].overrides
-                else Grade.FAIL
-            )
+            is_prevented = cause.has(Trait.MENDED_BY_DEPLOY) and not state.hosts[name].overrides
+            grade = Grade.WARN if is_prevented else Grade.FAIL
             yield CheckResult(name, "member", grade, f"{name} {describe_cause(cluster, state, name)}")
 
 

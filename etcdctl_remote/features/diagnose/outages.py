@@ -48,13 +48,11 @@ def with_outages(cluster: ClusterSpec, state: ClusterState, slow: Sequence[Found
 def with_stop_signals(causes: Sequence[FoundCause], told_to_stop: Sequence[Finding]) -> list[FoundCause]:
     """List first the members that a signal told to stop. Drop `CRASHING` for them: systemd counts both restarts alike."""
     stopped = {finding.node for finding in told_to_stop}
-    return [
-        *(
-            FoundCause(TOLD_TO_STOP, each.node, Sign(each.description, str(each.fix)))
-            for each in told_to_stop
-        ),
-        *(cause for cause in causes if not (cause.node in stopped and cause.rule is CRASHING)),
-    ]
+    first = (
+        FoundCause(TOLD_TO_STOP, each.node, Sign(each.description, str(each.fix))) for each in told_to_stop
+    )
+    others = (cause for cause in causes if not (cause.node in stopped and cause.rule is CRASHING))
+    return [*first, *others]
 
 
 def _outages(cluster: ClusterSpec, state: ClusterState) -> Iterator[FoundCause]:

@@ -106,23 +106,16 @@ def describe(scope: PatroniScope, record: PauseRecord, problem: str) -> Finding:
     choice = candidate(scope, record)
     if name := untrusted.key(choice.name):
         problem += f": the last primary, {name}, does not lead, so PostgreSQL takes no writes"
-        return Finding(
-            "patroni-paused",
-            problem,
-            run("start").which("promotes it and ends the pause").or_else(_fail_over(name)),
-        )
+        fix = run("start").which("promotes it and ends the pause").or_else(_fail_over(name))
+        return Finding("patroni-paused", problem, fix)
     resume = when("once `patronictl list` shows every member running", run("start").which("ends the pause"))
     fix = steps(
         *_remedies(scope, choice),
         resume if choice.awaits_member else NO_FIX,
         when("to choose the primary yourself, and lose any commits that it lacks", _fail_over("MEMBER")),
     )
-    return Finding(
-        "patroni-paused",
-        f"{problem}: {choice.doubt}, so no member is promoted",
-        fix,
-        (_last_known(scope, record),),
-    )
+    problem += f": {choice.doubt}, so no member is promoted"
+    return Finding("patroni-paused", problem, fix, (_last_known(scope, record),))
 
 
 def _fail_over(member: str) -> Fix:

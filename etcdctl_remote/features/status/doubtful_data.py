@@ -28,11 +28,8 @@ def judge_data(session: Session, state: ClusterState, *, revision_fell: bool) ->
     if unstarted := _only_never_started(session, state):
         start = when("if the cluster is new", wording_of(session.cluster, state).start())
         fix = steps("if it has ever served, start nothing, and mount the disk or restore a backup", start)
-        first_start = Finding(
-            "never-started",
-            "seems never to have run: it has no data, and no member's log shows a leader",
-            fix,
-        )
+        problem = "seems never to have run: it has no data, and no member's log shows a leader"
+        first_start = Finding("never-started", problem, fix)
         return DataDoubt(
             replace(state, rebuild_advice=start), findings=[first_start.of(name) for name in unstarted]
         )

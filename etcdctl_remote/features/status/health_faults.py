@@ -50,9 +50,8 @@ def find_faults(session: Session, answers: dict[str, HealthAnswer]) -> HealthFau
     no_writes = write_faults(session, state)  # members that serve reads, but take no writes
     faults = {fault.node: fault.sentence for fault in no_writes}
     if gap := comparing.result():  # the members stay at different revisions
-        skipping = {
-            fault.node for fault in no_writes if fault.has(Trait.SKIPS_ENTRIES)
-        }  # that fault explains their gap
+        # A member that skips entries has its own fault, which explains its gap.
+        skipping = {fault.node for fault in no_writes if fault.has(Trait.SKIPS_ENTRIES)}
         faults |= {name: gap.finding.sentence for name in gap.minority if name not in skipping}
     all_serve = state.serving.keys() == state.hosts.keys()
     if state.has_quorum and (not all_serve or newer_records(session.cluster, state)):
@@ -92,9 +91,8 @@ def _with_client_faults(
 
     test = follow_connections(session, state, explained, [Port.CLIENT])
     corrected = dict(answers)
-    for cause in (
-        cause for cause in test.causes if cause.has(Trait.BLOCKS_CLIENTS) and cause.node in answers
-    ):
+    blocking = (cause for cause in test.causes if cause.has(Trait.BLOCKS_CLIENTS) and cause.node in answers)
+    for cause in blocking:
         read, status = corrected[cause.node]
         corrected[cause.node] = replace(read, healthy=False, error=test.findings([cause])[0].sentence), status
     for warning in test.findings(cause for cause in test.causes if not cause.has(Trait.BLOCKS_CLIENTS)):

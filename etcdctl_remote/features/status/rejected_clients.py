@@ -42,9 +42,5 @@ def _still_trying(rejected: Iterable[Rejection], state: ClusterState) -> list[Re
 
 def describe_rejected(client: RejectedClient, state: ClusterState, fix: Fix) -> Finding:
     nodes = ", ".join(sorted({rejection.node for rejection in client.rejections}))
-    return Finding(
-        "client-rejected",
-        f"{nodes} {client.describe(state.hosts[client.last.node].clock)}",
-        fix,
-        layer=Layer.WARNING,
-    )
+    problem = f"{nodes} {client.describe(state.hosts[client.last.node].clock)}"
+    return Finding("client-rejected", problem, fix, layer=Layer.WARNING)

@@ -248,12 +248,8 @@ def _about_data(cluster: ClusterSpec, facts: _StatusFacts) -> Iterator[Finding]:
 
 def _last_endpoints(session: Session, state: ClusterState) -> Iterator[Finding]:
     for name, reason in last_on_old_port(session.cluster, state, session.records.last).items():
-        yield Finding(
-            "last-endpoint",
-            reason,
-            by_hand("keep it running").also(run("deploy").remark("to finish")),
-            nodes=(name,),
-        )
+        fix = by_hand("keep it running").also(run("deploy").remark("to finish"))
+        yield Finding("last-endpoint", reason, fix, nodes=(name,))
 
 
 def _judge_data(session: Session, state: ClusterState, *, revision_fell: bool) -> DataDoubt:

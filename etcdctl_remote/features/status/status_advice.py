@@ -147,12 +147,8 @@ def _without_cluster(cluster: ClusterSpec, state: ClusterState, store_record: st
     """Describe hosts that show nothing of this cluster."""
     if store_record:
         problem = f"no host shows that it was ever a member, but certs/{cluster.name} records {store_record}"
-        return Finding(
-            "hosts-blank",
-            problem,
-            by_hand(data_loss.ALL_DATA_LOST),
-            ("The cluster's data is lost or not mounted",),
-        )
+        details = ("The cluster's data is lost or not mounted",)
+        return Finding("hosts-blank", problem, by_hand(data_loss.ALL_DATA_LOST), details)
     if unowned := data_loss.unowned_data(state):
         problem = f"{cluster.paths.data} on {' '.join(unowned)} holds the data of an unknown etcd cluster"
         fix = steps(

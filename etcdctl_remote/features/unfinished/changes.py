@@ -95,11 +95,8 @@ def _adoption(state: ClusterState) -> Iterator[Finding]:
         unreachable = {
             name: why for name, why in state.unreachable.items() if name not in state.foreign_hosts
         }
-        yield Finding(
-            "adoption-unfinished",
-            adoption,
-            _once_healthy(replace(state, unreachable=unreachable), ADOPTION_ADVICE),
-        )
+        fix = _once_healthy(replace(state, unreachable=unreachable), ADOPTION_ADVICE)
+        yield Finding("adoption-unfinished", adoption, fix)
 
 
 def _member_changes(session: Session, state: ClusterState) -> Iterator[Finding]:

@@ -28,12 +28,5 @@ def describe_running(session: Session) -> list[Finding]:
         return []
     problem = f"{holder.task[:40]}, begun by {holder.who[:100]}, is still running"
     passing = anywhere(*OWN_CODES.get(holder.task, ()), *OF_ANY_TASK)
-    return [
-        Finding(
-            "change-running",
-            problem,
-            by_hand("wait until it has ended"),
-            layer=Layer.RUNNING,
-            explains=passing,
-        )
-    ]
+    fix = by_hand("wait until it has ended")
+    return [Finding("change-running", problem, fix, layer=Layer.RUNNING, explains=passing)]

@@ -294,10 +294,7 @@ def file_limit_fault(member: MemberFacts) -> Finding | None:
     if_ours = by_hand("raise `service.LimitNOFILE`").also(run("deploy"))
     raising = when("if they are all needed", edit(member, "raise LimitNOFILE", if_ours))
     fix = steps("restart an application that leaks connections", raising)
-    finding = Finding(
-        "connection-limit",
-        f"{problem}, and {top_holders}" if top_holders else problem,
-        fix,
-        basis=Basis.CERTAIN,
-    )
+    if top_holders:
+        problem += f", and {top_holders}"
+    finding = Finding("connection-limit", problem, fix, basis=Basis.CERTAIN)
     return at(member, "LimitNOFILE", finding, Trait.CLIENT_PORT | Trait.BLOCKS_CLIENTS | Trait.NEEDS_RESTART)

@@ -118,12 +118,8 @@ def _taken_port(member: MemberFacts) -> Finding | None:
                 if listener.takes(wanted_address, url.port):
                     process = f"the process {listener.process}" if listener.process else "another process"
                     problem = f"{process} listens on port {url.port} already"
-                    return _cause(
-                        member,
-                        flag,
-                        problem,
-                        f"stop the process on port {url.port}, or correct {setup.place(flag)}",
-                    )
+                    fix = f"stop the process on port {url.port}, or correct {setup.place(flag)}"
+                    return _cause(member, flag, problem, fix)
     return None
 
 

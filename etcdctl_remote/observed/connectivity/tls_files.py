@@ -64,11 +64,8 @@ def _file_fault(member: MemberFacts, flag: str) -> tuple[str, str] | None:
     if member.observed.health.ok and member.has_started_with((path, setup.flags.get(certificate_flag, ""))):
         return None  # etcd works with this file, whatever we make of it
     if not certificate_flag:  # the file is a certificate or a CA, not a key
-        return (
-            None
-            if path in member.bundles
-            else ("holds no valid certificate", f"put the right file back at {path}")
-        )
+        is_valid = path in member.bundles
+        return None if is_valid else ("holds no valid certificate", f"put the right file back at {path}")
     if flag in member.key_fits and member.key_fits[flag] is None:
         return "holds no key that etcd can use without a password", f"put the right file back at {path}"
     if member.key_fits.get(flag) is False:
@@ -81,9 +78,8 @@ def _file_fault(member: MemberFacts, flag: str) -> tuple[str, str] | None:
 
 def _cause(member: MemberFacts, flag: str, problem: str, fix: str, *, restart: bool) -> Finding:
     side = Port.PEER if flag.startswith("peer-") else Port.CLIENT
-    traits = (
-        Trait.CERTIFICATES | (side if member.runs else Port.PEER).trait
-    )  # one that is down fails its peers too
+    failing_port = side if member.runs else Port.PEER  # a member that is down fails its peers too
+    traits = Trait.CERTIFICATES | failing_port.trait
     if restart:
         traits |= Trait.NEEDS_RESTART
     if side is Port.CLIENT and not flag.endswith("ca-file"):

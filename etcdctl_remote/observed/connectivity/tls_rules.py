@@ -163,12 +163,8 @@ def _ca_cause(
 ) -> Finding:
     flag = side.flag("trusted-ca-file")
     finding = Finding(code, problem, edit(member, fix), basis=Basis.CERTAIN)
-    return at(
-        member,
-        member.setup.flags.get(flag, flag),
-        finding,
-        side.trait | Trait.CERTIFICATES | Trait.NEEDS_RESTART,
-    )
+    traits = side.trait | Trait.CERTIFICATES | Trait.NEEDS_RESTART
+    return at(member, member.setup.flags.get(flag, flag), finding, traits)
 
 
 def name_cas(cas: Bundle) -> str:
@@ -250,16 +246,10 @@ def _date_fault(check: _Check) -> Finding | None:
     flag = check.side.flag("trusted-ca-file")
     cas = anchors(check.chain, verifier.certificates(flag))
     if cas and (end := max(ca.not_after for ca in cas)) < now:
-        problem = (
-            f"{verifier.node}: the CA in {verifier.setup.file(flag)} expired on {end:%Y-%m-%d %H:%M} UTC"
-        )
-        return _ca_cause(
-            verifier,
-            check.side,
-            f"{problem}, and {clock}",
-            _advise_renewal(verifier.setup.flags[flag]),
-            code="certificate-expired",
-        )
+        subject = f"{verifier.node}: the CA in {verifier.setup.file(flag)}"
+        problem = f"{subject} expired on {end:%Y-%m-%d %H:%M} UTC, and {clock}"
+        fix = _advise_renewal(verifier.setup.flags[flag])
+        return _ca_cause(verifier, check.side, problem, fix, code="certificate-expired")
     return None
 
 

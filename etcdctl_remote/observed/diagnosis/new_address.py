@@ -31,11 +31,8 @@ def describe_lost_address(node: NodeSpec, host: HostState) -> Finding | None:
     fix = run("readdress")
     if lost == node.address:
         fix = by_hand(f"write the new one into `nodes.{node.name}`").then(fix)
-    return Finding(
-        "new-address",
-        f"{node.name} does not have the address {lost}, so clients cannot reach its etcd there",
-        fix,
-    )
+    problem = f"{node.name} does not have the address {lost}, so clients cannot reach its etcd there"
+    return Finding("new-address", problem, fix)
 
 
 def outdated_peer_urls(cluster: ClusterSpec, state: ClusterState) -> Iterator[Finding]:

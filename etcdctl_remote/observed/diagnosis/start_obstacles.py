@@ -195,12 +195,8 @@ def _disk(host: HostState) -> Iterator[Finding]:
     if (inodes := host.inodes) and inodes.free < FEWEST_INODES:
         mount = shlex.quote(inodes.mount)
         problem = f"the disk {inodes.mount} on {host.node} has no inodes left for new files (`df -i {mount}`)"
-        yield _no_room(
-            host,
-            problem,
-            "delete files that are not etcd's",
-            f"sudo du --inodes -x -d 2 {mount} | sort -n | tail",
-        )
+        search = f"sudo du --inodes -x -d 2 {mount} | sort -n | tail"
+        yield _no_room(host, problem, "delete files that are not etcd's", search)
 
 
 def _no_room(host: HostState, problem: str, fix: str, search: str) -> Finding:

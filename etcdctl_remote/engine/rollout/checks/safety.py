@@ -137,9 +137,8 @@ def _refuse_failing(
         hosts: dict[str, str] = {}
         for host, lines in sorted(reasons.items()):
             clone = describe_cloned_host(state, host)
-            hosts[host] = (
-                clone.sentence if clone else with_code_of(lines[0], "; ".join(lines))
-            )  # the first one's code
+            joined = with_code_of(lines[0], "; ".join(lines))
+            hosts[host] = clone.sentence if clone else joined
         raise mark_unchanged(Refused(message, "follow the advice for each host", hosts))
 
 

@@ -86,11 +86,8 @@ class AddressCheck:
             return
         problem = f"the member list still has its peer URL {','.join(member.peer_urls)}, where no other member can reach it"
         details = (f"etcd reads {PEER_URLS} only at its first start",)
-        yield AddressFault(
-            Finding("new-address", problem, self._advise_update(name, member, new_urls), details).of(
-                name, ": "
-            )
-        )
+        finding = Finding("new-address", problem, self._advise_update(name, member, new_urls), details)
+        yield AddressFault(finding.of(name, ": "))
 
     def _advise_update(self, name: str, member: Member, urls: list[str]) -> Fix:
         if member.learner:  # an update would make it a voter, in older versions
