@@ -251,7 +251,7 @@ def test_failing_store_does_not_prevent_saving_to_other_stores(save: SaveBackup,
     folder = Folder(tmp_path / "folder")
     saved = save(broken, folder)
     assert saved.stored_in == (folder.url,)
-    assert saved.problems == (
+    assert tuple(map(str, saved.problems)) == (
         f"the backup could not be stored in {broken.url}: {broken.url}: connection reset\n  → look there",
     )
     assert read_listing(folder, "demo").manifests == (saved.manifest,)
@@ -314,7 +314,9 @@ def test_mismatching_snapshot_is_stored_but_marked_as_failed(save: SaveBackup, t
     """It is stored because it may be the only copy, but it does not count as good, and the task fails."""
     folder = Folder(tmp_path / "folder")
     saved = save(folder, ok=False)
-    assert saved.problems == ("the snapshot is stored, but does not match the data of n3: n2 has 57 keys",)
+    assert tuple(map(str, saved.problems)) == (
+        "the snapshot is stored, but does not match the data of n3: n2 has 57 keys",
+    )
     assert [each.drilled for each in read_listing(folder, "demo").manifests] == [False]
 
 
@@ -391,4 +393,4 @@ def test_snapshot_that_changes_after_its_download_fails_the_drill(save, tmp_path
     monkeypatch.setattr(snapshot, "fetch", fetch)
     result = save(Folder(tmp_path / "folder"))
     assert result.manifest.failed
-    assert "has changed on this computer's disk" in result.problems[0]
+    assert "has changed on this computer's disk" in result.problems[0].problem

@@ -179,4 +179,4 @@ def test_status_does_not_advise_a_new_timer_after_half_a_removal(terminal):
     moments = terminal.kill_points("deploy -y")
     terminal.return_to(next(moment for moment in moments if moment.title.startswith("after n1")))
     advice = terminal.run("status -o json").json()["advice"]
-    assert advice[0].startswith("the backup schedule does not run on n1: run `deploy ")
+    assert advice[0].startswith("the backup schedule does not run on n1; run `deploy ")

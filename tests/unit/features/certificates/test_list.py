@@ -115,7 +115,7 @@ def test_ca_replacement_in_progress_is_reported_with_its_state(folder: Path) -> 
     store.save(trust_both(store.prepare(CLUSTER, now), CLUSTER, now))
     report = certs(open_session(folder))
     assert report.notes == (
-        "a CA is being replaced (state 1 of 3, trust both CAs): run `rotate-certs --ca` to continue",
+        "a CA is being replaced (state 1 of 3, trust both CAs); run `rotate-certs --ca` to continue",
     )
     # For clients and for peers: the old CA still signs, and the new one does not yet.
     stored_cas = [row for row in report.rows if row.authority and row.place == "laptop"]

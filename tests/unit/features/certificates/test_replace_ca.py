@@ -196,7 +196,7 @@ def test_status_reports_an_unfinished_ca_replacement(
     deployment.deploy()
     assert not deployment.deploy()
     assert status(session).advice[-1] == (
-        "a CA is being replaced (state 1 of 3, trust both CAs): run `rotate-certs --ca` to continue"
+        "a CA is being replaced (state 1 of 3, trust both CAs); run `rotate-certs --ca` to continue"
     )
 
     # A replacement that was paused before the last state is not reported.

@@ -162,7 +162,7 @@ def test_a_rerun_restores_again_if_the_restored_data_was_lost_before_the_ending(
 def test_repairs_may_run_while_only_the_ending_of_a_restore_is_missing(operator):
     operator.kill_before("Record that the task has finished", Operator.restore)
     operator.restart()
-    assert "Run `start`" in unfinished(operator.note()).advice
+    assert "its data is in place; run `start`" in unfinished(operator.note()).sentence
     operator.start()
     operator.assert_serves("first")
 
