@@ -36,7 +36,7 @@ def _without_consequences(findings: Sequence[Finding]) -> Iterator[Finding]:
         if finding.layer is Layer.DATA or not _is_explained(finding, findings):
             yield finding
         elif finding.code == EXPLAINED_OUTAGE.code:
-            yield EXPLAINED_OUTAGE
+            yield replace(EXPLAINED_OUTAGE, details=finding.details)
 
 
 def _is_explained(finding: Finding, findings: Sequence[Finding]) -> bool:

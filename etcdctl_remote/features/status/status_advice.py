@@ -169,6 +169,8 @@ def _lost_quorum(cluster: ClusterSpec, state: ClusterState) -> Finding:
     starts_fail = stopped and not state.unreachable and all(map(fails_to_start, stopped))
     if starts_fail and data_loss.quorum_has_data(cluster, state):
         return EXPLAINED_OUTAGE
+    if starts_fail and data_loss.may_be_new(cluster, state):
+        return replace(EXPLAINED_OUTAGE, details=(data_loss.UNLESS_NEW,))
     return replace(
         _outage(cluster, state), layer=Layer.WARNING if starts_fail and not state.formed else Layer.MEMBER
     )

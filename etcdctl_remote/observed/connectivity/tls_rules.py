@@ -141,6 +141,8 @@ def _odd_authorities(evidence: ConnectionEvidence, member: MemberFacts) -> Itera
         if has_namesake(usual, member.trusted(side)):
             problem += ", with the same name as theirs but another key"
         fix = f"copy {member.setup.flags[flag]} from {min(with_usual_ca, default='another member')}"
+        if flag in differences.odd_flags(member.setup, [other.setup for other in others]):
+            fix = f"correct {member.setup.place(flag)}"  # the file that it names may have another use
         own = member.certificates(side.flag("cert-file"))
         if own and not anchors(own, usual):
             fix += f", and replace {member.node}'s certificates by ones from that CA"

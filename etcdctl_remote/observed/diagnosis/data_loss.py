@@ -29,8 +29,8 @@ _PAGE = page("docs/troubleshooting.md")
 GUIDE = f'{_PAGE}, "A member lost its data"'
 ALL_DATA_LOST = f'do not create a new cluster: see {_PAGE}, "All hosts lost their data"'
 NONE_TO_START = see("status").which("tests why they have no quorum although all of them run")
-_UNLESS_NEW = (
-    "start nothing if this cluster has ever served, because no member has a write-ahead log: "
+UNLESS_NEW = (
+    "No member has a write-ahead log. If this cluster has ever served, start nothing: "
     "keep its files, and mount its disks, salvage its databases, or restore a backup"
 )
 FOREIGN_FILES_ADVICE = (
@@ -314,14 +314,14 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
     unseen = sorted(name for name, host in state.hosts.items() if host.data is Data.UNKNOWN)
     if unseen and able + len(unseen) >= needed:
         return by_hand(f"find out why the data of {', '.join(unseen)} could not be looked at").then(task)
-    if _may_be_new(cluster, state):
+    if may_be_new(cluster, state):
         blocked = _obstacles_by_node(state.hosts.values())
         fix = _advise_unblocking(blocked).then(task) if blocked else task
-        return when("if the cluster is new", task) if node else steps(_UNLESS_NEW, when("if it is new", fix))
+        return when("if the cluster is new", task) if node else steps(UNLESS_NEW, when("if it is new", fix))
     return advise_recovery(state)
 
 
-def _may_be_new(cluster: ClusterSpec, state: ClusterState) -> bool:
+def may_be_new(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether nothing shows that the cluster has ever served.
 
     A first start makes its database before its log. So a database of the size of an empty one, without a log, is no sign.

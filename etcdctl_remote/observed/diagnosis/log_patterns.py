@@ -174,6 +174,11 @@ KNOWN_CAUSES: tuple[Cause, ...] = (
         "fix `settings.cipher-suites` in the inventory",
     ),
     _setting(
+        r'invalid (?:boolean )?value "(?P<value>[^"]*)" for (?P<variable>ETCD_\w+): (?P<why>.+)',
+        "{variable} cannot be {value}: {why}",
+        "fix `settings` in the inventory",
+    ),
+    _setting(
         r'invalid (?:boolean )?value "(?P<value>[^"]*)" for (?:flag )?-?(?P<flag>[\w-]+): (?P<why>.+)',
         "--{flag} cannot be {value}: {why}",
         "fix `settings.{flag}` in the inventory",

@@ -75,6 +75,12 @@ ETCD: list[tuple[str, Sequence[str], str, str]] = [
         "settings.heartbeat-interval",
     ),
     (
+        "bad value of a variable",
+        [entry('error verifying flags, invalid value "100# ms" for ETCD_HEARTBEAT_INTERVAL: parse error')],
+        "ETCD_HEARTBEAT_INTERVAL cannot be 100# ms: parse error",
+        "`settings`",
+    ),
+    (
         "refused settings",
         [
             zap(

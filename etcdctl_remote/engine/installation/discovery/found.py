@@ -150,7 +150,7 @@ class FoundEtcd:
         if self.pid and isinstance(self.runner, MissingRunner):
             unit = "the command that starts etcd"
         if flag in self.shadowed:
-            return f"--{flag} in {unit}, which is also set as {variable} in {self.shadowed[flag] or unit},"
+            return f"--{flag} in {unit} (also set as {variable} in {self.shadowed[flag] or unit})"
         placed_like = flag if flag in (*self.flags, *self.variables) else "name"
         if placed_like not in self.variables:
             return f"--{flag} in {unit}"

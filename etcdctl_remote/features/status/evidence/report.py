@@ -47,9 +47,13 @@ class StatusEvidence:
         return tuple(completed)
 
     def _completed(self, finding: Finding, node: str, evidence: Sequence[Clue]) -> Finding:
-        if finding.nodes != (node,):
+        if finding.nodes[:1] != (node,):
             return replace(finding, evidence=(Clue("seen on", node), *evidence))
-        undoing = self.undoing.get(node, NO_FIX) if finding.code == "unhealthy" else NO_FIX
+        undoing = (
+            self.undoing.get(node, NO_FIX)
+            if (finding.code, len(finding.nodes)) == ("unhealthy", 1)
+            else NO_FIX
+        )
         return replace(finding, evidence=tuple(evidence), fix=finding.fix or undoing)
 
 

@@ -266,9 +266,9 @@ def test_a_cluster_that_may_be_new_is_told_what_keeps_it_from_starting(healthy, 
 
     never_ran = status(replace(cluster, cluster_id=None), state, cert_days={}).advice
     outage = never_ran[-1 if fault == "wrong flag" else 0]  # it follows the causes of failed starts
-    warning, fix = outage.split(" If it is new, ")
-    assert "start nothing if this cluster has ever served" in warning
-    assert fix.startswith("fix what keeps n1, n2, n3 from running")
+    assert "If this cluster has ever served, start nothing" in outage
+    # If starts have failed, only their own findings have a fix.
+    assert ("If it is new, fix what keeps n1, n2, n3 from running" in outage) == (fault == "full")
     assert "`restore" not in " ".join(never_ran)
     assert "not lost" not in " ".join(never_ran)
     # A cluster with a known ID has run, so its data is lost.
