@@ -76,6 +76,7 @@ class FoundEtcd:
     """The inventory's data directory, if this etcd is stopped and its settings name another directory."""
     data_from_inventory: bool = False  # the host does not show its data directory
     why_settings_unknown: str = ""  # only set for a stopped etcd
+    broken_file: str = ""  # the file that `why_settings_unknown` is about
     stray_manifests: tuple[StrayManifest, ...] = ()
     is_wanted: bool = False
     """Whether systemd runs its unit, keeps trying to, or has given up only until the next boot."""
@@ -116,11 +117,10 @@ class FoundEtcd:
     def addresses(self) -> Addresses:
         return Addresses(self.flags, HostNetwork() if self.has_own_network else self.host_network)
 
-    def without_settings(self, why: str) -> FoundEtcd:
+    def without_settings(self, why: str, file: str) -> FoundEtcd:
         """Return a member that cannot start. Its data counts as unreachable, like that of a stopped container."""
-        return replace(
-            self, flags={"name": "default", "data-dir": f"{UNREACHABLE}data"}, why_settings_unknown=why
-        )
+        flags = {"name": "default", "data-dir": f"{UNREACHABLE}data"}
+        return replace(self, flags=flags, why_settings_unknown=why, broken_file=file)
 
     def is_run_by(self, key: str | None) -> bool:
         """Whether the key names its runner, or the container inside its unit."""
