@@ -37,6 +37,8 @@ LEAVE_HINT = (
     "data is left). To copy its data to those, save a snapshot with its own etcdctl, then run "
     f"`restore --from FILE --foreign`. If it came with a package, see {PACKAGE_PAGE}"
 )
+STRAY_HINT = "if that etcd is needed, give the node another host. Otherwise stop and disable it, and move its data aside"
+"""For a host beside this cluster's members. To adopt or restore that etcd would replace their data."""
 OTHER_CLUSTER_HINT = (
     "to manage another cluster, use its own inventory (`-i FILE`) and certs folder; "
     "for a new cluster, put other hosts in `nodes`"
@@ -124,7 +126,8 @@ def _advise(
     adopt = "`adopt`" if cluster.paths.config == Layout.ADOPTED_CONFIG else adopt_command(cluster)
     ways = advise_both_ways(cluster) if may_replace else f"to look at that etcd, {advise_attaching(cluster)}"
     ways += f". To take a working cluster over, run {adopt}"
-    hints = [f"{ways}. {LEAVE_HINT}"] if other_installations else []
+    has_members = any(host.marker for name, host in hosts.items() if name not in foreign)
+    hints = [STRAY_HINT if has_members else f"{ways}. {LEAVE_HINT}"] if other_installations else []
     if foreign.keys() != other_installations.keys():
         hints.append(OTHER_CLUSTER_HINT)
     return "; ".join(hints)

@@ -6,11 +6,13 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
-from .bbolt import Database, Malformed
+from .bbolt import BUCKET_HEAD, Database, Malformed, entries
 
 _BUCKETS = (b"members", b"cluster", b"auth", b"alarm")
 _PEER_URL = re.compile(rb'"peerURLs":\["([!#-~]{1,300})"')
 """The first peer URL in a member's JSON: printable ASCII without spaces or quotes."""
+_NOSPACE = b"\x10\x01"
+"""How the key of that alarm ends: field 2 of the message `AlarmMember` is 1."""
 _MINOR = re.compile(rb"3\.([0-9]{1,3})")
 
 
@@ -31,8 +33,8 @@ def stored_cluster(path: Path) -> StoredCluster:
     try:
         with path.open("rb") as file:
             buckets = {
-                name: {key: value for key, value, _ in entries}
-                for name, entries in Database(file).buckets()
+                name: {key: value for key, value, _ in content}
+                for name, content in Database(file).buckets()
                 if name in _BUCKETS
             }
     except Malformed:
@@ -45,3 +47,12 @@ def stored_cluster(path: Path) -> StoredCluster:
         auth=auth.get(b"authEnabled") == b"\x01",
         has_alarm=bool(alarms),
     )
+
+
+def has_nospace(bucket: bytes) -> bool:
+    """Whether a bucket, given as its name and its entry, is that of the alarms and has NOSPACE."""
+    try:
+        alarms = entries(bucket[len(b"alarm") + BUCKET_HEAD.size :], flags=0, room=0)
+        return bucket.startswith(b"alarm") and any(key.endswith(_NOSPACE) for key, _, _ in alarms)
+    except Malformed:
+        return False

@@ -8,6 +8,7 @@ from datetime import timedelta
 
 from ...desired.etcd import settings
 from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...engine.connect.unreachable_hosts import explain_unreachable
 from ...engine.preflight import checks, unit
 from ...engine.rollout import apply, membership
 from ...engine.rollout.checks.misplaced_data import in_place
@@ -17,7 +18,7 @@ from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.switch_certificates import refuse_other_secrets
 from ...engine.rollout.trials.new_settings import refuse_unstartable
 from ...engine.session.session import Session
-from ...errors import HostKeyRefused, Refused, Unreachable, message_without_host
+from ...errors import Refused, mark_unchanged
 from ...observed.member.matching import advise_peer_url, member_at_url, member_of
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Due
@@ -37,18 +38,9 @@ class Turnover:
 
 
 def refuse_unreachable(session: Session, names: Collection[str]) -> None:
-    """Refuse unreachable hosts: nothing can be installed there."""
+    """Refuse hosts that cannot be reached, or that have another etcd: nothing can be installed there."""
     if problems := {name: session.unreachable[name] for name in names if name in session.unreachable}:
-        host_key_hints = [
-            problem.hint for problem in problems.values() if isinstance(problem, HostKeyRefused)
-        ]
-        raise Unreachable(
-            f"{', '.join(problems)} cannot be reached; nothing was changed",
-            "; ".join(dict.fromkeys(host_key_hints))
-            or "fix the connection; if the host is lost for good, add a new one to the inventory, "
-            "then run `replace-node --name OLD --with NEW`",
-            {name: message_without_host(name, problem) for name, problem in problems.items()},
-        )
+        raise mark_unchanged(explain_unreachable(replace(session, unreachable=problems)))
 
 
 def observe_for_join(

@@ -1,4 +1,4 @@
-"""Rules about a stored member list that allows no quorum. etcd changes that list only with a quorum. Pure."""
+"""Rules about a stored member list with absent voters. etcd changes that list only with a quorum. Pure."""
 
 from __future__ import annotations
 
@@ -7,13 +7,14 @@ from dataclasses import replace
 
 from ...values import untrusted
 from ...values.finding import Finding
-from ...values.fix import run, steps, when
+from ...values.fix import Fix, by_hand, on_host, run, steps, when
 from ...values.quantities import join_words
 from ..member.member_state import Member
 from ..state import quorum
 from . import differences
 from .cause import MEMBER_LIST, at
 from .evidence import ConnectionEvidence, MemberFacts
+from .identity_rules import STATE_FLAG
 from .setup import Port, Url, urls_in
 from .sockets import as_address
 
@@ -41,6 +42,34 @@ def absent_voters_cause(evidence: ConnectionEvidence, member: MemberFacts) -> Fi
         when("only if it will never run", run("recover")),
     )
     return at(member, MEMBER_LIST, Finding("not-in-inventory", problem, fix))
+
+
+def unjoined_cause(evidence: ConnectionEvidence, member: MemberFacts) -> Finding | None:
+    """Name a listed voter that has never started. It has lost nothing, and can join even if the quorum needs its vote."""
+    if member.has_data or member.setup.from_inventory or not _has_never_joined(evidence, member):
+        return None
+    unjoined = Finding("never-started", f"{member.node} is in the member list, but has never joined")
+    if member.runs or member.fails_to_start:  # its log has the cause
+        has_quorum = any(other.observed.health.serves_reads for other in evidence.others(member))
+        return None if has_quorum else at(member, MEMBER_LIST, unjoined)
+    return at(member, MEMBER_LIST, replace(unjoined, fix=_advise_joining(member)))
+
+
+def _has_never_joined(evidence: ConnectionEvidence, member: MemberFacts) -> bool:
+    """Ask the list of each voter that has started. An absent one may know better, unless the others have a quorum."""
+    others = [other for other in evidence.others(member) if other.member_list]
+    started = sum(entry.started and not entry.learner for entry in evidence.usual_member_list)
+    is_known = 0 < started <= len(others) or any(other.observed.health.serves_reads for other in others)
+    entries = (member.entry_in(other.member_list) for other in others)
+    return is_known and all(entry and not (entry.started or entry.learner) for entry in entries)
+
+
+def _advise_joining(member: MemberFacts) -> Fix:
+    setup = member.setup
+    if setup.flags.get(STATE_FLAG) != "existing":
+        return by_hand(f"set {setup.place(STATE_FLAG)} to existing").then(run("status"))
+    start = setup.runner.advise_start(member.node)
+    return on_host(member.node, "sudo systemctl daemon-reload").then(start) if setup.runner.reloads else start
 
 
 def _describe(entry: Member) -> str:

@@ -18,7 +18,7 @@ from ...values.finding import Finding, Trait
 from . import identity_rules, path_rules, start_rules, tls_files, tls_rules
 from .evidence import ConnectionEvidence, MemberFacts
 from .firewall_rules import firewall_causes
-from .member_list_rules import absent_voters_cause, former_url_causes
+from .member_list_rules import absent_voters_cause, former_url_causes, unjoined_cause
 from .path_rules import Hop
 from .setup import Port
 
@@ -46,7 +46,8 @@ def _own_causes(evidence: ConnectionEvidence, member: MemberFacts) -> list[Findi
     """Find what is wrong on a member's own host. A file that cannot be loaded explains its exit."""
     files = list(tls_files.unloadable_files(member))
     start = None if _nodes(files, Port.PEER) else start_rules.start_cause(evidence, member)
-    return [*files, *filter(None, (path_rules.file_limit_fault(member), start))]
+    causes = [*files, *filter(None, (path_rules.file_limit_fault(member), start))]
+    return causes or list(filter(None, [unjoined_cause(evidence, member)]))
 
 
 def _nodes(causes: Iterable[Finding], side: Port) -> set[str]:

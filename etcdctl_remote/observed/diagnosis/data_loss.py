@@ -119,7 +119,8 @@ def describe_loss(cluster: ClusterSpec, state: ClusterState, row: StatusRow) -> 
 
 def task_to_join(host: HostState | None) -> str:
     """Name the task that adds a node to the cluster. A former member must drop its old state first."""
-    return "replace-node" if host and (host.data is Data.MEMBER or host.marker) else "add-node"
+    was_member = host and (host.marker or (host.installed and host.data is Data.MEMBER))
+    return "replace-node" if was_member else "add-node"
 
 
 def never_deployed(state: ClusterState) -> tuple[str, ...]:

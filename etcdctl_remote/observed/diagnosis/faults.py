@@ -174,9 +174,9 @@ def _advise_join(cluster: ClusterSpec, state: ClusterState, name: str) -> Fix:
     fix = run(data_loss.task_to_join(host), name=name).remark("to add it")
     if not is_managed(cluster):
         removal = when("if it was removed on purpose", run("remove-node", name=name))
-        fix = steps(removal, when("otherwise", wording_of(cluster, state).replace(name)))
+        fix = steps(removal, when("otherwise, to add it", wording_of(cluster, state).replace(name)))
     keep = "keep the data that this moves aside: an ejected member may have writes that the cluster lacks"
-    return steps(fix, keep) if host and host.data is Data.MEMBER else fix
+    return steps(fix, keep) if host and host.data is Data.MEMBER and not fix.has_task("add-node") else fix
 
 
 def _must_join_again(cluster: ClusterSpec, row: StatusRow, host: HostState) -> bool:

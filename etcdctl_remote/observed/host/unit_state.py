@@ -180,6 +180,8 @@ class WrongDataDir:
     """The directories that it is given."""
     drop_in: str = ""
     """The drop-in that gives them; empty where the unit itself was edited."""
+    has_new_log: bool = False
+    """Whether the etcd of an attached member has begun a log there."""
 
     def __str__(self) -> str:
         """Word the fault as an entry of `HostState.missing_files`, which also lists missing binaries and certificates."""

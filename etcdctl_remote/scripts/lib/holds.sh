@@ -50,6 +50,23 @@ $1
 EOF
 }
 
+# $1 the directory of a log. Prints about how many bytes the records in its first MiB have.
+record_bytes() {
+  set -- "$1"/*.wal
+  (read_bytes "$1" 0 1048576) 2>/dev/null | tr -d '\0' | wc -c
+}
+
+# $1 a `wal-dir`. Whether the member's log still lies in the data directory, so that etcd begins a new one in $1.
+# That log is out of date if a snapshot is newer, or if $1 has its entries. They take at least half of a log.
+leads_away_from_log() {
+  own_log=$data/member/wal
+  [ -d "$own_log" ] && [ ! "$1" -ef "$own_log" ] || return 1
+  [ $((2 * $(record_bytes "$1"))) -lt "$(record_bytes "$own_log")" ] || return 1
+  set -- "$own_log"/*.wal
+  shift $(($# - 1))
+  [ -z "$(find "$data/member/snap" -name '*.snap' -newer "$1" 2>/dev/null)" ]
+}
+
 data_holds() {
   log=${log_directory:-${wal:-$data/member}/wal}
   db=$data/member/snap/db

@@ -34,6 +34,12 @@ read_setting() {
   line=${1#"${1%%[! ]*}"}
   line=${line% \\}
   case $line in
+    --*' --'*) # an edit has added a flag to this line
+      set -- "${line%% --*}" "--${line#* --}"
+      read_setting "$1"
+      read_setting "$2"
+      return
+      ;;
     --*) flag_names="$flag_names ${line%%=*}" ;;
   esac
   case $line in

@@ -56,4 +56,7 @@ place_holds() {
   section "place $number"
   printf '%s\n' "data=$data" "wal=$wal"
   data_holds
+  if [ -n "$wal" ] && leads_away_from_log "$wal/wal"; then
+    echo "log bare" # a new log is not the member's
+  fi
 }

@@ -4,7 +4,7 @@
 # Directories without blanks
 unmounted_above() {
   for place in $(readlink -m -- "$@"); do
-    while [ -n "$place" ]; do
+    while [ "$place" != "${place%/*}" ]; do
       name=$(systemd-escape -p --suffix=mount -- "$place") || return 0
       case $(systemctl show -p LoadState -p ActiveState -- "$name") in
         *=loaded*=inactive* | *=inactive*=loaded* | *=loaded*=failed* | *=failed*=loaded*) printf '%s\n' "$name $place" ;;

@@ -13,8 +13,10 @@ import yaml
 from ....engine.installation.discovery.found import FoundEtcd
 from ....observed.certificates.on_node import OwnersCertificate
 from ....observed.diagnosis.overrides import FORBIDDEN_FLAGS
+from ....observed.diagnosis.remedies import wording_on
 from ....observed.diagnosis.start_obstacles import needs_repair
 from ....observed.host.owners_files import read_files
+from ....observed.state import HostState
 from ....plan.steps.next_start import TryNextStart
 from ....remote.host import Host
 from ....values.finding import Finding
@@ -55,6 +57,21 @@ def overrides(etcd: FoundEtcd) -> Iterator[Finding]:
     for flag in sorted(changed - {_FORCE}):
         problem = f"{etcd.source_of(flag)} has another {flag} than the running etcd, which may start it with other data"
         yield needs_repair(problem, fix)
+
+
+def wrong_wal_dir(etcd: FoundEtcd, host: HostState) -> Iterator[Finding]:
+    """Find a `wal-dir` that was added without moving the log."""
+    if host.wrong_dir is None:
+        return
+    place = etcd.place_of("wal-dir")
+    problem = f"its log lies in {etcd.data}/member/wal, but {place} leads to {host.wrong_dir.directories}"
+    if host.wrong_dir.has_new_log:
+        problem += ", where etcd has begun a new one"
+    fix = by_hand(f"take back {place}").then(wording_on(host).start(host.node))
+    runs_with_own_log = host.unit.active == "active" and not host.wrong_dir.has_new_log
+    if not (host.unit.stopped or runs_with_own_log):
+        fix = wording_on(host).stop().then(fix)
+    yield needs_repair(problem, steps(when("if a disk is missing there", "mount it"), when("otherwise", fix)))
 
 
 def stray_manifests(etcd: FoundEtcd) -> Iterator[Finding]:

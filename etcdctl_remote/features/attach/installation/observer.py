@@ -32,7 +32,7 @@ from ....observed.diagnosis.unit_process import stray_process, unheard_start
 from ....observed.host.addresses import AddressFault
 from ....observed.host.answer import parse
 from ....observed.host.file_state import Marker
-from ....observed.host.unit_state import UnitConfig
+from ....observed.host.unit_state import UnitConfig, WrongDataDir
 from ....observed.member import answers
 from ....observed.member.matching import case_matched
 from ....observed.member.member_state import NO_LEADER, Served, Wire
@@ -46,7 +46,7 @@ from .connections import AttachedConnections, AttachedMember, with_access
 from .first_identity import KeepsFirstIdentity, first_identity
 from .locate import Located, locate
 from .new_address import AddressCheck
-from .next_start import bad_certificates, overrides
+from .next_start import bad_certificates, overrides, wrong_wal_dir
 from .owners_only import owners_only
 
 _CONNECTION_ERRORS = (Problem, SSLError, EOFError, Closing, ConnectionResetError)
@@ -247,8 +247,13 @@ class AttachedObserver(Observer):
         observed = read_host(self.cluster, self.connections.members[host.name], host)
         member = self._follow_restart(host, observed.unit.pid)
         config = self._config(host.name, member)
-        observed = replace(observed, installed=config)
-        observed = replace(observed, overrides=(*stray_process(observed), *overrides(member.etcd)))
+        observed = replace(observed, installed=replace(config, wal="") if observed.wrong_dir else config)
+        forbidding = (
+            *stray_process(observed),
+            *wrong_wal_dir(member.etcd, observed),
+            *overrides(member.etcd),
+        )
+        observed = replace(observed, overrides=forbidding)
         if not observed.unit.running or observed.unit.frozen:
             return observed, None
         silent = replace(observed, endpoint_error=f"etcd does not respond at {config.endpoint}")
@@ -370,7 +375,8 @@ def read_host(cluster: ClusterSpec, member: Located, host: Host) -> HostState:
     values = (etcd.runner.service, member.data, member.wal, str(etcd.pid), Layout.PENDING_CHANGE, wrapped)
     command = Command(scripts.load("attach/host"), values, "observe", writes=False, timeout=30)
     before = time.time()
-    observed = parse(host.name, host.run(command).text)
+    answer = host.run(command).text
+    observed = parse(host.name, answer)
     flags = tuple(f"--{name}={value}" for name, value in etcd.flags.items())
     observed = replace(
         observed,
@@ -381,7 +387,9 @@ def read_host(cluster: ClusterSpec, member: Located, host: Host) -> HostState:
     if not etcd.has_volume and observed.data is not Data.MEMBER:
         # The files of a stopped container can be seen only if they are in a volume.
         observed = replace(observed, data=Data.UNKNOWN)
-    if etcd.flags.get("wal-dir"):
+    if log_bytes := scripts.sections(answer).get("wrong wal-dir"):  # the rest is about the real log
+        observed = replace(observed, wrong_dir=WrongDataDir(member.wal, has_new_log=log_bytes[0] != "0"))
+    elif etcd.flags.get("wal-dir"):
         observed = replace(observed, wal=observed.data)  # the script judges both directories together
     if observed.ids_in_log is None:
         return observed

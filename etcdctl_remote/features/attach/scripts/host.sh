@@ -73,6 +73,11 @@ elif [ "$pid" != 0 ]; then
 fi
 section state
 sed -n 's/^State:.\(.\).*/\1/p' "/proc/$pid/status" 2>/dev/null
+if [ -n "$log_directory" ] && leads_away_from_log "$log_directory" && [ -z "$(unmounted_above "$log_directory")" ]; then
+  section 'wrong wal-dir'
+  record_bytes "$log_directory"
+  log_directory=
+fi
 section data
 data_holds
 disks

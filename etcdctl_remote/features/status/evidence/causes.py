@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import posixpath
+from collections.abc import Iterable, Iterator
 
 from ....desired.host.unit_template import with_edit_as_suspect
 from ....observed.diagnosis.remedies import wording_on
 from ....observed.diagnosis.start_obstacles import fails_to_start
+from ....observed.state import ClusterState
 from ....values.finding import Finding, Layer, consequences
-from ....values.fix import NO_FIX, by_hand
+from ....values.fix import NO_FIX, by_hand, run, when
+from ....values.quantities import join_words
 from . import unit_options
 from .clues import concerned_options, describe_place, is_deployed, is_ours, restricting_option
 from .gather import HostEvidence
@@ -33,6 +36,15 @@ def cause_in(member: HostEvidence) -> Finding | None:
     return Finding("unhealthy", symptom, then_start, layer=Layer.SYSTEMD, explains=explains).of(
         member.node, ": "
     )
+
+
+def stored_alarms(state: ClusterState, members: Iterable[HostEvidence]) -> Iterator[Finding]:
+    """Name NOSPACE while no quorum can be asked. Beside a quorum, a stopped member's alarm may be out of date."""
+    if not state.may_have_quorum and (full := [member.node for member in members if member.has_nospace]):
+        problem = f"the database of {join_words(full)} has the alarm NOSPACE: the cluster will reject writes"
+        yield Finding(
+            "alarm", problem, when("once it has a quorum", run("alarms.resolve")), layer=Layer.WARNING
+        )
 
 
 def doubts_account(member: HostEvidence) -> bool:

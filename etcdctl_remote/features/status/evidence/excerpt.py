@@ -19,6 +19,7 @@ from ....observed.diagnosis.journal_lines import (
 from ....observed.diagnosis.log_reader import (
     CRASH,
     NORMAL_STOP_ERRORS,
+    RECENT,
     SHOWN,
     frequent_complaints,
     without_numbers,
@@ -92,3 +93,17 @@ def _first_error(lines: Sequence[Line]) -> list[str]:
         if line.fields.get("error") not in (None, *fatal_errors) and line.level != "info" and not is_routine:
             return [format_line(line)]
     return []
+
+
+def about_peer(journal: Sequence[str], member_id: int, peer: HostState, now: float) -> list[str]:
+    """Select what a leader has logged of one member: first of a snapshot for it, which may also hang without an error.
+
+    Other complaints count only since the member's start. Until then they say that it was down.
+    """
+    own = [line for line in last_starts(journal)[0] if f"{member_id:x}" in line.text]
+    snapshots = [line for line in own if "snapshot" in line.summary and line.at >= now - 5 * RECENT]
+    runs = peer.unit.running and not fails_to_start(peer)
+    since_start = (line for line in own if runs and line.at > now - (peer.unit.age or 0))
+    others = (line for line in since_start if line not in snapshots)
+    of_snapshot = frequent_complaints(snapshots, now)[:1] or map(format_line, snapshots[-1:])
+    return [*map(str, of_snapshot), *map(str, frequent_complaints(others, now))][:SHOWN]

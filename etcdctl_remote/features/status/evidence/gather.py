@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from .... import scripts
+from ....etcd.files.stored_cluster import has_nospace
 from ....observed.connectivity.setup import MemberSetup
 from ....observed.diagnosis.examine import LINES, failure_in
 from ....observed.diagnosis.journal_lines import parse as parse_line
@@ -62,6 +63,8 @@ class HostEvidence:
     changed: tuple[str, ...] = ()
     """Its files that have changed since the last start in which it served."""
     is_database_open: bool = False
+    has_nospace: bool = False
+    """Whether that alarm is stored in its database."""
     flags: tuple[str, ...] = ()
     """The flags in the file of our own unit. If the member is down, there is no process to read them from."""
 
@@ -118,6 +121,7 @@ def parse(member: HostEvidence, output: str, ready: float = 0.0) -> HostEvidence
         paths=tuple(_paths(sections.get("paths", ()))),
         changed=tuple(dict.fromkeys(_changed_files(sections, ready))),
         is_database_open=bool(sections.get("holders")),
+        has_nospace=has_nospace(untrusted.from_base64("".join(sections.get("bucket", ()))) or b""),
     )
 
 

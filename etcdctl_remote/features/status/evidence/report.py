@@ -7,14 +7,19 @@ from dataclasses import dataclass, field, replace
 
 from ....desired.inventory.abilities import is_managed
 from ....engine.session.session import Session
+from ....local.background import start_in_background
 from ....observed.diagnosis.data_loss import describe_damage
+from ....observed.diagnosis.examine import LINES
+from ....observed.diagnosis.remedies import runner_on
 from ....observed.diagnosis.start_obstacles import fails_to_start, obstacles
+from ....observed.member.matching import member_of
 from ....observed.state import ClusterState, HostState
 from ....values.finding import Clue, Finding, Layer
 from ....values.fix import NO_FIX, Fix
 from . import gather
-from .causes import cause_in, doubts_account
+from .causes import cause_in, doubts_account, stored_alarms
 from .clues import clues
+from .excerpt import about_peer
 from .gather import HostEvidence
 from .undo import advise_undoing
 
@@ -76,16 +81,38 @@ def read_evidence(session: Session, state: ClusterState, suspects: Collection[st
         return replace(member, setup=session.observer.member_setup(observed.node, with_unit_flags))
 
     installed = {name: host for name, host in state.hosts.items() if host.installed}
+    reading_leader = start_in_background(_leaders_clues, session, state, suspects)
     members, _ = session.fleet.ask(installed, read, "read the evidence")
+    of_leader = reading_leader.result()
     working = [member for name, member in members.items() if name not in suspects]
-    by_node = {name: clues(member, working) for name, member in members.items() if name in suspects}
+    by_node = {
+        name: (*clues(member, working), *of_leader.get(name, ()))
+        for name, member in members.items()
+        if name in suspects
+    }
     failing = [member for _, member in sorted(members.items()) if not member.observed.health.ok]
     undoing = {
         member.node: advise_undoing(member, working) for member in failing if fails_to_start(member.observed)
     }
-    return StatusEvidence(
-        by_node, tuple(_causes(session, failing)), [member.node for member in failing], undoing
-    )
+    causes = (*_causes(session, failing), *stored_alarms(state, failing))
+    return StatusEvidence(by_node, causes, [member.node for member in failing], undoing)
+
+
+def _leaders_clues(session: Session, state: ClusterState, suspects: Collection[str]) -> dict[str, list[Clue]]:
+    """Read what the leader has logged of each suspect. A member does not notice what fails to reach it."""
+
+    def read(leader: HostState) -> dict[str, list[Clue]]:
+        journal = list(runner_on(leader).log(session.fleet.hosts[leader.node], LINES))
+        by_node = {}
+        for name in set(suspects).intersection(state.hosts) - {leader.node}:
+            if member := member_of(session.cluster, state, session.cluster.node(name)):
+                texts = about_peer(journal, member.id, state.hosts[name], leader.clock)
+                by_node[name] = [Clue("leader says", text) for text in texts]
+        return by_node
+
+    leaders = {name: host for name, host in state.serving.items() if name == state.leader}
+    answers, _ = session.fleet.ask(leaders, read, "read the leader's log")
+    return next(iter(answers.values()), {})
 
 
 def _causes(session: Session, members: Sequence[HostEvidence]) -> Iterator[Finding]:

@@ -6,6 +6,7 @@
 
 . lib/as_user.sh
 . lib/holders.sh
+. lib/holds.sh
 . lib/section.sh
 
 # Of a variable only the name is printed, and of an option that is not listed only that it has a value.
@@ -61,6 +62,23 @@ describe_path() {
   echo "$verdict|$(stat -L -c '%U:%G|%a' -- "${reached:-/}")|$mounted|${reached:-/}|$1"
 }
 
+# $1 an offset in the database, $2 the bytes of the number there
+number_at() {
+  (read_bytes "$database" "$1" "$2") | od -An "-tu$2"
+}
+
+# Prints the name and the entry of the database's first bucket, which has the alarms. See `etcd/files/bbolt.py`.
+print_first_bucket() {
+  database=$data/member/snap/db
+  page_size=$(($(number_at 24 4)))
+  meta=0
+  [ "$(number_at 64 8)" -gt "$(number_at $((page_size + 64)) 8)" ] || meta=$page_size # the later transaction
+  page=$(($(number_at $((meta + 32)) 8) * page_size))
+  [ "$(number_at $((page + 8)) 2)" -ne 1 ] || page=$(($(number_at $((page + 24)) 8) * page_size)) # from a branch to its leaf
+  length=$(($(number_at $((page + 24)) 4) + $(number_at $((page + 28)) 4)))
+  (read_bytes "$database" $((page + 16 + $(number_at $((page + 20)) 4))) "$length") | head -c 4096 | base64 -w0
+}
+
 describe_unit() {
   section unit
   systemctl show -p LoadState -p ActiveState -p SubState -p Result -p NeedDaemonReload -- "$service"
@@ -102,6 +120,9 @@ fi
 section changed
 # shellcheck disable=SC2046,SC2086 # lists
 stat -L -c '%Z %n' -- $unit_files $variable_files $(printf '%s\n' "$own_flags" | sed -n 's/^--[a-z-]*-file=//p') "$@"
+section bucket
+(print_first_bucket)
+echo
 section paths
 printf '%s\n' "$named" | while IFS= read -r path; do
   [ -z "$path" ] || describe_path "$path"

@@ -17,6 +17,9 @@ from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.engine.connect.ownership_checks import refuse_foreign_hosts
 from etcdctl_remote.engine.session.task_policy import StoreUse, TaskPolicy, read_policy
 from etcdctl_remote.errors import NotOurs, TimedOut
+from etcdctl_remote.features.members.new_hosts import refuse_unreachable
+from etcdctl_remote.observed.diagnosis.data_loss import task_to_join
+from etcdctl_remote.observed.state import Data, HostState
 from etcdctl_remote.pki.store import Store
 from tests.simulation.fake_hosts import Answer, CannedHost, cluster_spec, command_result, fake_session
 
@@ -114,3 +117,16 @@ def test_certificates_of_another_cluster_of_the_same_name_are_refused(tmp_path: 
     assert first_command == "certs.restore --from-hosts"
     # The task that replaces the store is not refused.
     assert refuse_foreign_hosts(session, read_policy("certs.restore", store=StoreUse.REPLACES)) is session
+
+
+def test_a_stray_etcd_on_a_new_node_is_neither_unreachable_nor_to_be_restored() -> None:
+    hosts = CannedHost("n1", {"observe": member_answer("demo")}), CannedHost("n2", {"observe": FOREIGN})
+    session = refuse_foreign_hosts(fake_session(*hosts), TaskPolicy("add-node", needs_all_hosts=False))
+    with pytest.raises(NotOurs, match=r"n2: etcd 3\.5\.30 from another installation") as caught:
+        refuse_unreachable(session, ["n2"])
+    assert "stop and disable it" in caught.value.hint
+    assert "`" not in caught.value.hint
+
+
+def test_data_of_an_unknown_etcd_does_not_make_a_new_node_a_former_member() -> None:
+    assert task_to_join(HostState("n4", data=Data.MEMBER)) == "add-node"

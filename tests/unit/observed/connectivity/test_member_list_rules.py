@@ -8,6 +8,7 @@ import pytest
 
 from etcdctl_remote.observed.diagnosis.log_reader import LogComplaint
 from etcdctl_remote.observed.host.unit_state import UnitState
+from etcdctl_remote.observed.state import Data
 from tests.unit.observed.host_states import IDS, LIST, NAMES
 
 from .evidence_builder import Cluster
@@ -53,3 +54,30 @@ def test_a_member_that_cannot_join_is_not_told_to_begin_a_second_cluster():
     cluster.set_flag("n2", "initial-cluster-state", "existing")
     cluster.crash("n2", "cannot fetch cluster info from peer urls")
     assert "initial-cluster-state" not in " ".join(cluster.advice())
+
+
+def with_unjoined_n3():
+    """Return a cluster without a quorum. It lists n3 as never started, whose host is stopped and has no data."""
+    cluster = Cluster()
+    cluster.stall(*NAMES)
+    stored = (*LIST[:2], replace(LIST[2], name="", client_urls=()))
+    for name in NAMES:
+        cluster.change(name, member_list=() if name == "n3" else stored)
+    cluster.change_observed("n3", data=Data.EMPTY, unit=UnitState())
+    return cluster
+
+
+def test_a_voter_that_has_never_joined_is_started_but_not_as_new():
+    cluster = with_unjoined_n3()
+    (advice,) = cluster.advice()
+    assert "never joined; set --initial-cluster-state in the unit to existing, then run `status`" in advice
+    cluster.set_flag("n3", "initial-cluster-state", "existing")
+    (advice,) = cluster.advice()
+    assert "systemctl start" in advice
+
+
+@pytest.mark.parametrize("list_of_n2", [(), LIST], ids=["n2 is not asked", "n2 knows that it has started"])
+def test_one_outdated_list_does_not_start_a_member_without_its_data(list_of_n2):
+    cluster = with_unjoined_n3()
+    cluster.change("n2", member_list=list_of_n2)
+    assert "never joined" not in " ".join(cluster.advice())

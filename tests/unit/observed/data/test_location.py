@@ -162,3 +162,13 @@ def test_another_members_data_is_not_taken_for_the_missing_data(tmp_path: Path) 
     assert host.installed is not None
     assert (host.installed.data, host.data) == (f"{tmp_path}/wrong", Data.ABSENT)
     assert (host.wrong_dir, host.former_directories) == (None, ())
+
+
+def test_a_new_log_in_a_wal_dir_that_was_added_to_the_same_line_is_not_the_members(tmp_path: Path) -> None:
+    create_member_data(tmp_path / "data", OUR_IDS)
+    (own_log,) = (tmp_path / "data/member/wal").iterdir()
+    (tmp_path / "added/wal").mkdir(parents=True)
+    (tmp_path / "added/wal" / own_log.name).write_bytes(own_log.read_bytes()[:200])
+    host = observe_host(tmp_path, f"{tmp_path}/data --wal-dir={tmp_path}/added/wal")
+    assert (host.data, host.installed.wal) == (Data.MEMBER, "")
+    assert host.wrong_dir == WrongDataDir(f"{tmp_path}/data and {tmp_path}/added")
