@@ -16,6 +16,7 @@ from ...observed.state import ClusterState, Data, quorum
 from ...remote.host import Command, Host
 from ...values.finding import Finding, anywhere
 from ...values.fix import run
+from .former_backups import NOT_DEPLOY
 
 Moved = Mapping[str, Mapping[str, Identity]]
 """The identity of the member whose data was moved aside, by node and then by date."""
@@ -101,8 +102,7 @@ def destroyed_note(session: Session, state: ClusterState) -> Finding | None:
         return None
     problem = f"{session.cluster.name} was destroyed ({last.date} UTC), and its data lies moved aside"
     undo = run("destroy", undo=True).which("brings it back with all its writes")
-    fix = undo.or_else(run("deploy").which("creates an empty cluster"))
-    return Finding("destroyed", problem, fix, explains=anywhere("not-installed"))
+    return Finding("destroyed", problem, undo.remark(NOT_DEPLOY), explains=anywhere("not-installed"))
 
 
 def read_moved(cluster: ClusterSpec, host: Host) -> dict[str, Identity]:
