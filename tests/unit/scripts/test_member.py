@@ -80,6 +80,20 @@ def test_etcdctl_uses_the_address_that_the_member_listens_on(
         assert host.run("status/run", "typed", "", *words).stdout == "--endpoints=https://inventory:1\n"
 
 
+@runs("status/health")
+@pytest.mark.parametrize(
+    ("pid", "ss", "waits"),
+    [(0, "", False), (0, "echo LISTEN", True), (0, "exit 127", True), (1, "", True)],
+    ids=["stopped", "started by hand", "without ss", "starting"],
+)
+def test_health_does_not_wait_for_a_stopped_member(host: Programs, pid: int, ss: str, waits: bool) -> None:
+    host.add("systemctl", f"echo {pid}")
+    host.add("ss", ss)
+    answer = host.run("status/health", host.add("etcdctl", 'echo "$*"; exit 1'), "--endpoints=https://n1:1")
+    assert answer.code == 1
+    assert ("--command-timeout=200ms" not in answer.stdout) == waits
+
+
 @runs("etcdctl/patiently")
 def test_only_the_given_transient_error_is_retried(host: Programs) -> None:
     host.add("sleep")

@@ -13,6 +13,12 @@ has_address() {
   :
 }
 
+# $1 a URL. etcdctl retries a refused connection until its timeout, which helps only if a process is about to listen.
+is_deserted() {
+  [ "$(systemctl show -p MainPID --value etcd.service 2>/dev/null)" = 0 ] || return
+  listeners=$(ss -Hltn "sport = :${1##*:}" 2>/dev/null) && [ -z "$listeners" ]
+}
+
 log_in "$@"
 
 require_installed "$1"
@@ -20,6 +26,9 @@ program=$1
 own=$(own_endpoint "$2")
 shift 2
 set -- "$program" "$own" "$@"
+if is_deserted "$own"; then
+  set -- "$@" --command-timeout=200ms
+fi
 "$@" health || exit
 section status
 "$@" status 2>/dev/null || :
