@@ -139,7 +139,7 @@ def test_a_new_member_that_has_begun_its_own_cluster_is_told_to_join(without_n3)
     until(lambda: "mismatch" in execute(n3, "journalctl -q -u etcd"), "another cluster ID", pause=0.5)
 
     (advice,) = attached.status(cluster.lab)["advice"]
-    assert f"Set ETCD_INITIAL_CLUSTER_STATE in {VARIABLES} to existing" in advice
+    assert f"set ETCD_INITIAL_CLUSTER_STATE in {VARIABLES} to existing" in advice
     cluster.edit({"n3": founder.with_settings({"initial-cluster-state": "existing"})})
     execute(n3, follow_advice.next_command([advice], cluster.lab).text)
     cluster.await_working()
