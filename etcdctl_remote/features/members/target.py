@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...engine.rollout.membership import claimed_ids, member_label, nodes_by_id
 from ...errors import Refused, UsageError
+from ...observed.diagnosis.other_clusters import describe_cloned_host
 from ...observed.member.matching import advise_name, member_of, own_peer_url
 from ...observed.member.member_state import Member
 from ...observed.state import ClusterState
@@ -72,7 +73,9 @@ def _ambiguities(
     cluster: ClusterSpec, state: ClusterState, node: NodeSpec, member: Member | None
 ) -> Iterator[str]:
     host = state.hosts.get(node.name)
-    if host and host.marker and host.marker.name and host.marker.name != node.name:
+    if clone := describe_cloned_host(state, node.name):
+        yield f"it {clone}"
+    elif host and host.marker and host.marker.name and host.marker.name != node.name:
         advice = advise_name(cluster, node.name, host.marker.name)
         yield f"its host is marked as the member {host.marker.name}: {advice}"
     if member:
