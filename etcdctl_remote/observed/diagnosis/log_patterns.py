@@ -173,10 +173,12 @@ KNOWN_CAUSES: tuple[Cause, ...] = (
         "this etcd version does not support the cipher suite {value}",
         "fix `settings.cipher-suites` in the inventory",
     ),
-    _setting(
+    Cause(
         r'invalid (?:boolean )?value "(?P<value>[^"]*)" for (?P<variable>ETCD_\w+): (?P<why>.+)',
         "{variable} cannot be {value}: {why}",
-        "fix `settings` in the inventory",
+        "correct or remove {variable}, in the file that `systemctl cat etcd` shows on {node}",
+        _THEN_DEPLOY,
+        kind=Topic.SETTINGS,
     ),
     _setting(
         r'invalid (?:boolean )?value "(?P<value>[^"]*)" for (?:flag )?-?(?P<flag>[\w-]+): (?P<why>.+)',

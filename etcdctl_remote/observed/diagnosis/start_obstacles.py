@@ -144,8 +144,8 @@ def _unit(host: HostState) -> Iterator[Finding]:
         yield _left_to_deploy(f"{Layout.UNIT} is missing or was replaced", "to put it back")
     elif host.installed and not host.installed.connect and host.unit.load in ("bad-setting", "error"):
         # Without `connect`, the member is ours and not attached.
-        look = on_host(host.node, "systemctl status etcd", "see").which("names the line")
-        fix = steps(look, "correct it if it is in a drop-in").also(run("deploy"))
+        look = on_host(host.node, "systemctl status etcd", "see").which("says why")
+        fix = steps(look, "correct that setting if it is in a drop-in").also(run("deploy"))
         yield needs_repair("systemd rejects a setting of etcd.service", fix, by_deploy=True)
     for path, drop_in in host.next_start.missing_requirements:
         by_inventory = by_hand("take it out of `service` in the inventory").also(run("deploy"))

@@ -265,7 +265,7 @@ def test_a_host_that_runs_a_copy_of_other_data_is_named_and_replaced(lab):
     copy_files(original, copy, "/var/lib/etcd")
     execute(copy, "timeout 60 systemctl start etcd")
 
-    stop_and_wait = "`sudo systemctl stop etcd` on n2, wait until n3 is healthy"
+    stop_and_wait = "`sudo systemctl stop etcd` on n2, then wait until n3 is healthy"
     assert_reports(lab, "n2 runs a copy of n3's data", "`backup`", stop_and_wait, state="degraded")
     execute(original, "systemctl start --no-block etcd")
     for task in ("status", "members", "check", "plan", "restart"):
@@ -305,7 +305,8 @@ def test_copied_certificates_are_one_cause_with_one_command(lab, then):
     for node in lab.nodes[1:]:
         copy_files(lab.node("n1"), node, f"{drive.PKI}/")
         execute(node, then)
-    (advice,) = drive.document(lab, "status")["advice"]
+    advice, *consequences = drive.document(lab, "status")["advice"]
+    assert consequences == (["there is no quorum until that is corrected"] if then == RESTART else [])
     assert advice.startswith("n2 has n1's certificates and n3 has n1's certificates")
     # Neither "another machine" nor "Another machine".
     assert "nother machine" not in assert_reports(lab, "fail", "n1's certificates", task="check")

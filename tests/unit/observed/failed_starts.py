@@ -78,7 +78,7 @@ ETCD: list[tuple[str, Sequence[str], str, str]] = [
         "bad value of a variable",
         [entry('error verifying flags, invalid value "100# ms" for ETCD_HEARTBEAT_INTERVAL: parse error')],
         "ETCD_HEARTBEAT_INTERVAL cannot be 100# ms: parse error",
-        "`settings`",
+        "correct or remove ETCD_HEARTBEAT_INTERVAL",
     ),
     (
         "refused settings",

@@ -6,9 +6,11 @@ import posixpath
 from collections.abc import Iterable, Iterator
 
 from ....desired.host.unit_template import with_edit_as_suspect
+from ....observed.diagnosis.log_patterns import Topic
 from ....observed.diagnosis.remedies import wording_on
 from ....observed.diagnosis.start_obstacles import fails_to_start
 from ....observed.state import ClusterState
+from ....values import untrusted
 from ....values.finding import Finding, Layer, consequences
 from ....values.fix import NO_FIX, by_hand, run, when
 from ....values.quantities import join_words
@@ -24,7 +26,7 @@ _NEVER_READY = ("forking", "dbus", "oneshot")
 
 
 def cause_in(member: HostEvidence) -> Finding | None:
-    rules = (_systemd_cannot_run_etcd, _wrong_type, _closed_path, _own_network)
+    rules = (_systemd_cannot_run_etcd, _wrong_type, _closed_path, _own_network, _rejected_variable)
     cause = next(filter(None, (rule(member) for rule in rules)), None)
     if cause is None:
         return None
@@ -58,12 +60,13 @@ def doubts_account(member: HostEvidence) -> bool:
 def _systemd_cannot_run_etcd(member: HostEvidence) -> tuple[str, str] | None:
     if not member.log.could_not_run:
         return None
-    options = concerned_options(member)
+    concerned = concerned_options(member)
+    options = [option for option in concerned if not is_ours(member, option)] or concerned
     fix = ""
     if member.unit.get("NeedDaemonReload") == "yes":
         fix = "check the last edit of the unit, which systemd has not loaded"
     elif 0 < len(options) <= 2:
-        fix = f"correct {' or '.join(describe_place(member, option) for option in options)}"
+        fix = f"correct {', or '.join(describe_place(member, option, option.place) for option in options)}"
     return "systemd cannot run etcd", fix
 
 
@@ -74,6 +77,22 @@ def _wrong_type(member: HostEvidence) -> tuple[str, str] | None:
         ):
             symptom = f"with {option}, systemd never counts etcd as started, and stops it after a timeout"
             return symptom, f"set Type=notify in {option.place}"
+    return None
+
+
+def _rejected_variable(member: HostEvidence) -> tuple[str, str] | None:
+    """Our unit gives etcd only flags, so a variable that etcd rejects is from a drop-in."""
+    failure = member.observed.failure
+    if not (is_deployed(member) and failure and failure.ended and failure.kind is Topic.SETTINGS):
+        return None
+    for option in unit_options.with_names(member.options, ("Environment",)):
+        variable, _ = untrusted.name_and_value(option.value)
+        if (
+            variable.startswith("ETCD_")
+            and variable in " ".join(failure.lines)
+            and not is_ours(member, option)
+        ):
+            return failure.means, f"correct or remove {variable} in {option.place}"
     return None
 
 

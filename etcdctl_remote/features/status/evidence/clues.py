@@ -142,11 +142,11 @@ def is_ours(member: HostEvidence, option: UnitOption) -> bool:
     return option.file == Layout.UNIT and is_deployed(member)
 
 
-def describe_place(member: HostEvidence, option: UnitOption) -> str:
+def describe_place(member: HostEvidence, option: UnitOption, place: str) -> str:
     """Say where an option is changed. `deploy` writes our own unit anew, which undoes an edit by hand."""
     if is_ours(member, option):
-        return f"{option.name} under `service` in the inventory, if it is set there"
-    return f"{option.name} in {option.place}"
+        return f"{option.name} under `service` in the inventory (if it is set there)"
+    return f"{option.name} in {place}"
 
 
 def _is_only_in_our_units(name: str, members: Iterable[HostEvidence]) -> bool:

@@ -33,10 +33,10 @@ def advise_undoing(member: HostEvidence, working: Sequence[HostEvidence]) -> Fix
 
 
 def _changed_options(member: HostEvidence, names: Sequence[str]) -> Iterator[str]:
-    """A line that is absent has no file, so its change cannot be dated."""
+    """Name the file, not the line: an empty line before it may reset a list. An absent option has no file."""
     options = unit_options.with_names(member.options, names)
     yield from dict.fromkeys(
-        describe_place(member, option) for option in options if option.file in member.changed
+        describe_place(member, option, option.file) for option in options if option.file in member.changed
     )
 
 

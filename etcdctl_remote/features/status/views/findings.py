@@ -107,22 +107,21 @@ def _fix_rows(fixes: Sequence[Fix], advised: set[TaskCall]) -> Iterator[tuple[st
     """Give each step a label and a text. The fixes differ only in their node, so a later one adds only what it runs."""
     own = fixes[0].steps if fixes else ()
     later = [step for fix in fixes[1:] for step in fix.steps if step.verb == "run" and step not in own]
-    for number, step in enumerate((*own, *later)):
-        lead = str(step.joint) if number else "fix"
-        text = _as_above(step) if step.action in advised else step.text
-        if isinstance(step.action, TaskCall):
-            advised.add(step.action)
-        if not step.verb:
+    for number, step in enumerate(_unless_advised(step, advised) for step in (*own, *later)):
+        lead = str(step.joint) if number and step.joint else "fix"
+        if step.condition or not step.verb:
             yield lead, step.clause(before=None)
-        elif step.condition and number < len(own):
-            yield lead, f"{step.condition},"
-            yield step.verb, text
         else:
-            yield f"{step.joint} {step.verb}" if number and step.joint else step.verb, text
+            yield step.verb if lead == "fix" else f"{lead} {step.verb}", step.text
 
 
-def _as_above(step: FixStep) -> str:
-    return f"{step.action.task} (as above){step.remark}" if isinstance(step.action, TaskCall) else step.text
+def _unless_advised(step: FixStep, advised: set[TaskCall]) -> FixStep:
+    """Shorten a task that was shown before. A shell command stays: it may be for another host."""
+    if not isinstance(step.action, TaskCall):
+        return step
+    is_repeated = step.action in advised
+    advised.add(step.action)
+    return replace(step, action=f"{step.action.task} (as above)") if is_repeated else step
 
 
 def _without_host(text: str, nodes: Sequence[str]) -> str:

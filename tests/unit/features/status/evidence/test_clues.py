@@ -10,12 +10,15 @@ from dataclasses import replace
 
 import pytest
 
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.features.status.evidence import gather
 from etcdctl_remote.features.status.evidence.causes import cause_in
 from etcdctl_remote.features.status.evidence.clues import clues
 from etcdctl_remote.features.status.evidence.excerpt import Excerpt, excerpt
 from etcdctl_remote.features.status.evidence.gather import NamedPath
-from etcdctl_remote.observed.diagnosis.log_reader import find_failure
+from etcdctl_remote.features.status.evidence.unit_options import UnitOption
+from etcdctl_remote.observed.diagnosis.log_patterns import Topic
+from etcdctl_remote.observed.diagnosis.log_reader import Failure, find_failure
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import Data, HostState
 from tests.shells import runs
@@ -161,3 +164,19 @@ def test_only_the_values_of_listed_options_leave_the_host(tmp_path):
         "SetCredential=…",
     ]
     assert "hunter2" not in host.run(host.asked[0]).text
+
+
+def test_a_rejected_variable_is_corrected_in_its_drop_in():
+    tuned = member("n3", "Environment=ETCD_HEARTBEAT_INTERVAL=…")
+    line = 'invalid value "500ms" for ETCD_HEARTBEAT_INTERVAL: parse error'
+    failure = Failure((line,), "it is wrong", kind=Topic.SETTINGS, ended=True)
+    cause = cause_in(replace(tuned, observed=replace(tuned.observed, failure=failure)))
+    assert str(cause.fix) == f"correct or remove ETCD_HEARTBEAT_INTERVAL in {DROP_IN}:1, then run `deploy`"
+
+
+def test_a_failed_dependency_is_not_blamed_on_our_own_unit_beside_a_drop_in():
+    log = Excerpt(systemd=("Dependency failed for etcd.service",), could_not_run=True)
+    waiting = member("n3", "Requires=disk.service", log=log)
+    ours = UnitOption("RequiresMountsFor", "/var/lib/etcd", Layout.UNIT, 7)
+    cause = cause_in(replace(waiting, options=(ours, *waiting.options)))
+    assert str(cause.fix) == f"correct Requires in {DROP_IN}:1, then run `deploy`"

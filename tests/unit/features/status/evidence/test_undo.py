@@ -31,7 +31,7 @@ def failing(*lines, flags=None, changed=(DROP_IN, ENV)):
 
 def test_an_option_is_undone_only_if_its_file_has_changed_since_the_member_served():
     fix = advise_undoing(failing("LimitAS=3G"), WORKING)
-    assert str(fix) == f"undo the difference in LimitAS in {DROP_IN}:2, then run `deploy`"
+    assert str(fix) == f"undo the difference in LimitAS in {DROP_IN}, then run `deploy`"
     assert advise_undoing(failing("LimitAS=3G", changed=(ENV,)), WORKING) == NO_FIX
 
 

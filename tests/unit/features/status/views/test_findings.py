@@ -65,14 +65,13 @@ def test_each_step_has_one_row_whatever_its_text_quotes():
     ]
 
 
-def test_a_condition_stands_above_its_command_and_the_host_behind_it():
+def test_a_condition_stays_in_the_row_of_its_command():
     fix = steps(
         see("logs"), when("if it is full", on_host("n1", "df").which("lists it")), when("otherwise", "wait")
     )
     assert render(down_finding("n1", fix))[2:] == [
         "  see           `logs`",
-        "                if it is full,",
-        "  run           `df` on n1, which lists it",
+        "  fix           if it is full, run `df` on n1, which lists it",
         "                otherwise, wait",
     ]
 
@@ -84,8 +83,7 @@ def test_the_fix_for_a_nearly_full_quota_is_shown_in_whole_steps():
         "  fix           delete keys, to stay below its 2 GiB",
         "  or            raise `settings.quota-backend-bytes`",
         "  and run       `deploy`",
-        "                if `usage` shows that old history fills it,",
-        "  run           `compact --revision 5`",
+        "  fix           if `usage` shows that old history fills it, run `compact --revision 5`",
         "  then run      `defrag`",
     ]
 
