@@ -32,10 +32,12 @@ def _without_unsafe_advice(findings: Sequence[Finding]) -> list[Finding]:
 
 
 def _without_consequences(findings: Sequence[Finding]) -> Iterator[Finding]:
+    # Behind a bad certificate, members may keep a quorum over their open connections, and only fail to answer us.
+    is_outage_proven = any(finding.layer is Layer.CONNECTION and finding.explains for finding in findings)
     for finding in findings:
         if finding.layer is Layer.DATA or not _is_explained(finding, findings):
             yield finding
-        elif finding.code == EXPLAINED_OUTAGE.code:
+        elif finding.code == EXPLAINED_OUTAGE.code and is_outage_proven:
             yield replace(EXPLAINED_OUTAGE, details=finding.details)
 
 

@@ -302,11 +302,16 @@ KNOWN_CAUSES: tuple[Cause, ...] = (
         kind=Topic.SETUP,
     ),
     Cause(
-        r"open (?P<path>\S+): permission denied|(?P<path2>/\S+): permission denied"
-        r"|cannot write to data directory|[Pp]ermission denied",
+        r"(?<![\w.])(?P<path>/\S+): permission denied",
         "the user etcd may not read or write {path}",
         "check `namei -l {path}` on {node}, and give etcd's user access",
         _THEN_DEPLOY,
+        kind=Topic.SETUP,
+    ),
+    Cause(
+        r"cannot write to data directory|[Pp]ermission denied",
+        "the user etcd may not use one of its files",
+        if_ours=run("deploy").which("corrects the owners and modes of its files"),
         kind=Topic.SETUP,
     ),
     # -- addresses ----------------------------------------------------------------------------------

@@ -94,18 +94,13 @@ def describe_split(state: ClusterState) -> Finding | None:
     sides = [error for error in errors if code_of(error) == _SPLIT]
     if not sides:
         return None
-    is_attached = any(host.installed and host.installed.connect for host in state.hosts.values())
-    stop = by_hand("stop etcd on all hosts") if is_attached else run("stop")
     causes = (
         "A member was restored on its own, or started without its data or with --force-new-cluster, or it keeps the "
         "identity of a first start before it was configured"
     )
     fix = steps(
         "delete no data",
-        when(
-            "if a firewall keeps the sides apart",
-            stop.remark("before you open it, or one side can stop the other"),
-        ),
+        _advise_on_firewall(state),
         _advise_on_outsiders(state),
         run("recover", node="NODE").which(
             "gives all members the data of one, and saves the other sides as backups"
@@ -113,6 +108,19 @@ def describe_split(state: ClusterState) -> Finding | None:
         when("if members were removed on purpose", "delete them from the inventory instead"),
     )
     return Finding(_SPLIT, f"the cluster is split: {'; '.join(sides)}", fix, details=(causes,))
+
+
+def _advise_on_firewall(state: ClusterState) -> Fix:
+    """Warn of sides that would take each other's messages. Members with different cluster IDs reject them."""
+    cluster_ids = {host.ids_in_log[0] for host in state.hosts.values() if host.ids_in_log}
+    if len(cluster_ids) == len(state.hosts) and not state.unreachable:
+        return NO_FIX
+    is_attached = any(host.installed and host.installed.connect for host in state.hosts.values())
+    stop = by_hand("stop etcd on all hosts") if is_attached else run("stop")
+    return when(
+        "if a firewall keeps the sides apart",
+        stop.remark("before you open it, or one side can stop the other"),
+    )
 
 
 def _advise_on_outsiders(state: ClusterState) -> Fix:

@@ -305,8 +305,7 @@ def test_copied_certificates_are_one_cause_with_one_command(lab, then):
     for node in lab.nodes[1:]:
         copy_files(lab.node("n1"), node, f"{drive.PKI}/")
         execute(node, then)
-    advice, *consequences = drive.document(lab, "status")["advice"]
-    assert consequences == (["there is no quorum until that is corrected"] if then == RESTART else [])
+    (advice,) = drive.document(lab, "status")["advice"]
     assert advice.startswith("n2 has n1's certificates and n3 has n1's certificates")
     # Neither "another machine" nor "Another machine".
     assert "nother machine" not in assert_reports(lab, "fail", "n1's certificates", task="check")

@@ -43,7 +43,7 @@ def run_elsewhere(lab, **edits):
 def assert_reported(lab, *names):
     status = drive.document(lab, "status")
     assert status["state"] == "degraded", status
-    assert [line.partition(". ")[0] for line in status["advice"]] == [
+    assert [line.partition("; ")[0] for line in status["advice"]] == [
         f"{name} runs with its data in {OTHER}, but the inventory says {DATA}, where the data is out of date"
         for name in names
     ]

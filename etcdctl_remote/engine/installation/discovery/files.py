@@ -29,7 +29,8 @@ def read_settings(host: Host, etcd: FoundEtcd) -> FoundEtcd:
         except ValueError as error:
             why = error if text else "its config file cannot be read"
             if not etcd.pid and isinstance(etcd.runner, Unit):  # the broken file may be why it is stopped
-                return etcd.without_settings(f"{why}: {path}", path)
+                access = f"see that {path} exists, and that etcd's user may read it and enter {posixpath.dirname(path)}"
+                return etcd.without_settings(f"{why}: {path}", f"correct {path}" if text else access)
             raise Failed(f"{host.name}: {etcd.runner}: {why}", f"correct {path} on that host") from None
         etcd = replace(etcd, config_file=path)
     flags = config.absolute(flags, etcd.cwd)

@@ -76,7 +76,7 @@ class FoundEtcd:
     """The inventory's data directory, if this etcd is stopped and its settings name another directory."""
     data_from_inventory: bool = False  # the host does not show its data directory
     why_settings_unknown: str = ""  # only set for a stopped etcd
-    broken_file: str = ""  # the file that `why_settings_unknown` is about
+    settings_fix: str = ""  # what to do by hand about `why_settings_unknown`
     stray_manifests: tuple[StrayManifest, ...] = ()
     is_wanted: bool = False
     """Whether systemd runs its unit, keeps trying to, or has given up only until the next boot."""
@@ -117,10 +117,10 @@ class FoundEtcd:
     def addresses(self) -> Addresses:
         return Addresses(self.flags, HostNetwork() if self.has_own_network else self.host_network)
 
-    def without_settings(self, why: str, file: str) -> FoundEtcd:
+    def without_settings(self, why: str, fix: str) -> FoundEtcd:
         """Return a member that cannot start. Its data counts as unreachable, like that of a stopped container."""
         flags = {"name": "default", "data-dir": f"{UNREACHABLE}data"}
-        return replace(self, flags=flags, why_settings_unknown=why, broken_file=file)
+        return replace(self, flags=flags, why_settings_unknown=why, settings_fix=fix)
 
     def is_run_by(self, key: str | None) -> bool:
         """Whether the key names its runner, or the container inside its unit."""

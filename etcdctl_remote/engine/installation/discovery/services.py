@@ -145,10 +145,12 @@ def read_unit_without_settings(service: FoundService, run_by: str) -> FoundEtcd 
     etcd = _declared_etcd(service)
     if is_rejected:
         unit_file = etcd.unit_files[0] if etcd.unit_files else service.name
-        return etcd.without_settings(f"systemd cannot load {unit_file}", unit_file)
+        return etcd.without_settings(f"systemd cannot load {unit_file}", f"correct {unit_file}")
     required = re.findall(r"^EnvironmentFiles=(.*) \(ignore_errors=no", service.properties, re.M)
     if missing := [path for path in etcd.missing_files if path in required]:
-        return etcd.without_settings(f"its EnvironmentFile {missing[0]} does not exist", missing[0])
+        return etcd.without_settings(
+            f"its EnvironmentFile {missing[0]} does not exist", f"put {missing[0]} back"
+        )
     return etcd
 
 

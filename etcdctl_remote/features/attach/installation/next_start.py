@@ -42,7 +42,7 @@ def overrides(etcd: FoundEtcd) -> Iterator[Finding]:
             f"{unit} fails beside process {etcd.pid}, which {etcd.runner} has started on the same data", fix
         )
     if etcd.why_settings_unknown:
-        fix = by_hand(f"correct {etcd.broken_file}").then(run("start"))
+        fix = by_hand(etcd.settings_fix).then(run("start"))
         yield needs_repair(f"its settings are unknown, because {etcd.why_settings_unknown}", fix)
     changed = set(etcd.differs_from_unit if etcd.program else ())  # no `program`: a script starts etcd
     forced = etcd.flags.get(_FORCE) == "true"

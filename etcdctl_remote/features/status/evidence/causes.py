@@ -15,7 +15,7 @@ from ....values.finding import Finding, Layer, consequences
 from ....values.fix import NO_FIX, by_hand, run, when
 from ....values.quantities import join_words
 from . import unit_options
-from .clues import concerned_options, describe_place, is_deployed, is_ours, restricting_option
+from .clues import concerned_options, describe_place, is_denied, is_deployed, is_ours, restricting_option
 from .gather import HostEvidence
 from .unit_options import UnitOption
 
@@ -65,6 +65,8 @@ def _systemd_cannot_run_etcd(member: HostEvidence) -> tuple[str, str] | None:
     fix = ""
     if member.unit.get("NeedDaemonReload") == "yes":
         fix = "check the last edit of the unit, which systemd has not loaded"
+    elif {option.name for option in options} == {"ExecStart"} and member.paths and is_denied(member):
+        fix = f"let etcd's user execute {member.paths[0].path}"
     elif 0 < len(options) <= 2:
         fix = f"correct {', or '.join(describe_place(member, option, option.place) for option in options)}"
     return "systemd cannot run etcd", fix

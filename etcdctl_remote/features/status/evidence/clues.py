@@ -21,7 +21,6 @@ MAX_LINES = 3
 _ONLY_AT_FIRST_START = ("initial-cluster", "initial-cluster-state", "initial-cluster-token")
 _GUARD_OPTIONS = ("Environment", "EnvironmentFile", "ExecStartPre", "ExecStartPost")
 """The options with which our unit protects a member's data and its first start."""
-_DENIED = "permission denied"
 
 
 def clues(member: HostEvidence, working: Sequence[HostEvidence]) -> tuple[Clue, ...]:
@@ -96,6 +95,10 @@ def _describe_path(member: HostEvidence, state: NamedPath) -> str:
     return f"{state.path} does not exist" if is_reported_absent else description
 
 
+def is_denied(member: HostEvidence) -> bool:
+    return "permission denied" in _all_messages(member)
+
+
 def _all_messages(member: HostEvidence) -> str:
     return " ".join((*member.log.etcd, *member.log.systemd, *member.complaints)).lower()
 
@@ -124,7 +127,7 @@ def _notable_options(member: HostEvidence, *, compared: bool) -> list[UnitOption
     """Select the options that the messages concern. If no other unit can be compared, add all that confine etcd."""
     options = concerned_options(member)
     options += filter(None, (restricting_option(member, state.path) for state in member.paths))
-    if _DENIED in _all_messages(member):
+    if is_denied(member):
         options += unit_options.with_names(member.options, ("User",))
     if not compared and fails_to_start(member.observed):
         confining = unit_options.with_names(member.options, unit_options.CONFINING)

@@ -95,3 +95,8 @@ def test_the_same_words_about_several_nodes_are_one_finding():
 def test_the_line_for_scripts_has_the_evidence_and_the_code():
     line = replace(DOWN, evidence=(Clue("etcd says", "boom"),)).sentence
     assert (line.code, line) == ("unhealthy", "unhealthy in MEMBER. Seen: etcd says: boom")
+
+
+def test_no_outage_is_claimed_if_a_certificate_only_keeps_us_from_asking():
+    expired = finding("certificate-expired", Layer.IDENTITY, "n3", explains=anywhere("no-quorum"))
+    assert select([finding("no-quorum", Layer.MEMBER), expired]) == (expired,)

@@ -180,3 +180,13 @@ def test_a_failed_dependency_is_not_blamed_on_our_own_unit_beside_a_drop_in():
     ours = UnitOption("RequiresMountsFor", "/var/lib/etcd", Layout.UNIT, 7)
     cause = cause_in(replace(waiting, options=(ours, *waiting.options)))
     assert str(cause.fix) == f"correct Requires in {DROP_IN}:1, then run `deploy`"
+
+
+def test_a_program_that_may_not_be_executed_is_not_blamed_on_its_line_in_the_unit():
+    denied = (
+        "Failed to execute /bin/etcd: Permission denied",
+        "Main process exited, code=exited, status=203/EXEC",
+    )
+    program = NamedPath("/bin/etcd", "/bin/etcd", "root:root", "700")
+    failing = member("n3", "ExecStart=…", log=Excerpt(systemd=denied, could_not_run=True), paths=(program,))
+    assert str(cause_in(failing).fix) == "let etcd's user execute /bin/etcd, then run `deploy`"
