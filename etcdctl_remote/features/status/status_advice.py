@@ -69,12 +69,13 @@ def advise(
 def cut_off_by_certificate(cluster: ClusterSpec, state: ClusterState, node: str) -> Consequences:
     """Name what follows from a member's bad certificate. It looks dead, and the others may wait for its vote.
 
-    If too few members have their data, a new certificate brings back no quorum, so the advice on that must stay.
+    If too few members run, or have their data, a new certificate brings back no quorum, so the advice on that stays.
     """
     if node not in state.up_but_not_serving:
         return frozenset()
     waiting = [node] if state.may_have_quorum else state.up_but_not_serving
-    outage = ["no-quorum"] if data_loss.quorum_has_data(cluster, state) else []
+    enough_run = len(state.up_but_not_serving) >= quorum(data_loss.voter_count(cluster, state))
+    outage = ["no-quorum"] if enough_run and data_loss.quorum_has_data(cluster, state) else []
     return consequences(waiting, "unhealthy") | anywhere(*outage, "no-cause-found")
 
 

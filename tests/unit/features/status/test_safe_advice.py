@@ -19,11 +19,12 @@ def outage_beside_expired_certificate(data):
     """Return the finding on the quorum. n3 runs with an expired certificate, and the others are stopped with `data`."""
     hosts = {name: stopped_host(name, data=data) for name in ("n1", "n2")} | {"n3": HANGING_HOST}
     report = status(cluster_spec(), ClusterState(hosts), cert_days={"n3": -1})
-    return next((finding for finding in report.findings if finding.code == "no-quorum"), None)
+    (outage,) = (finding for finding in report.findings if finding.code == "no-quorum")
+    return outage
 
 
-def test_an_expired_certificate_explains_an_outage_only_if_a_majority_has_its_data():
-    assert outage_beside_expired_certificate(Data.MEMBER) is None
+def test_an_expired_certificate_does_not_hide_an_outage_of_stopped_members():
+    assert outage_beside_expired_certificate(Data.MEMBER).fix.has_task("start")
     assert outage_beside_expired_certificate(Data.ABSENT).fix.has_task("recover")
 
 
