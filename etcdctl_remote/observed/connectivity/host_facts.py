@@ -30,6 +30,8 @@ class ListeningSocket:
     """None if it listens on all addresses."""
     port: int
     process: str = ""
+    pid: int = 0
+    """It tells a restarted process from the earlier one, when two sockets are compared."""
 
     @property
     def is_etcd(self) -> bool:
@@ -116,7 +118,10 @@ def _listeners(lines: Sequence[str]) -> Iterator[ListeningSocket]:
         local, port, process = match.groups(default="")
         address = as_address(local)
         everywhere = address is None or address.is_unspecified
-        yield ListeningSocket(None if everywhere else address, int(port), untrusted.line(process, 40))
+        pid = re.search("pid=([0-9]{1,9})", match.string)
+        yield ListeningSocket(
+            None if everywhere else address, int(port), untrusted.line(process, 40), int(pid[1]) if pid else 0
+        )
 
 
 def _connections(lines: Sequence[str]) -> dict[int, Counter[str]]:
