@@ -26,8 +26,6 @@ from ...errors import Problem, UsageError
 from ...local.background import result_within, start_in_background
 from ...observed.member.member_state import Endpoint
 from ...plan.journal_entries import Baseline, entries, journal_path, read_lines
-from ...values.finding import Finding
-from ...values.fix import NO_FIX, Fix, run, steps, when
 from ...values.untrusted import HEX
 from .locations.folder import folder_of
 from .locations.store import BackupStore
@@ -37,7 +35,6 @@ from .stored.manifest import Manifest
 from .stored.provenance import read_provenance
 
 if TYPE_CHECKING:
-    from ...engine.session.session import Session
     from ...observed.state import ClusterState
 
 FOLDER_SECONDS = 10.0
@@ -54,21 +51,6 @@ class Fall:
     """The last backup from before the fall; empty if none is known."""
     sighting: Baseline | None = field(default=None, compare=False)
     """The entry to add to the journal, so that new writes cannot hide this fall; None if the fall is recorded already."""
-
-    def finding(self, cluster: str, rebuild: Fix = NO_FIX) -> Finding:
-        """Describe the fall. `rebuild` is the advice from a ranking of all copies, if one was made."""
-        change = f"has fallen from {self.from_revision} to {self.present}"
-        if self.present >= self.from_revision:
-            change = f"has fallen from {self.from_revision}, and has since risen to {self.present}"
-        if self.backup and not rebuild:
-            rebuild = run("restore", from_=self.backup).remark(
-                "unless `backup.list` shows a newer backup that counts"
-            )
-        without_backup = "keep any old data directory, because no backup from before is known here"
-        accept = when("if the present data is right, as after a restore by hand", run("backup", accept=True))
-        fix = steps(when("to get the data back", rebuild) if rebuild else without_backup, accept)
-        problem = f"the revision of {cluster} {change}: etcd has started without its data, or with older data"
-        return Finding("revision-fell", problem, fix)
 
 
 def find_fall(baselines: Sequence[Baseline], cluster_id: int, revision: int) -> Fall | None:
@@ -111,16 +93,6 @@ def _without_settled_sightings(baselines: Iterable[Baseline], cluster_id: int) -
             if baseline.accepted or since_accepted:
                 since_accepted.add(baseline.revision)
         yield baseline
-
-
-def remember_fall(session: Session, task: str, baselines: Sequence[Baseline], fall: Fall) -> None:
-    """Record a new fall for a task that only reads, and so has no journal open.
-
-    The members are asked again first. Their first answers may be older than a baseline, or from before they caught up.
-    """
-    confirmed = revision_fall(baselines, session.observe()) if fall.sighting else None
-    if confirmed and confirmed.sighting:
-        session.record_sighting(task, confirmed.sighting, confirmed.finding(session.cluster.name).sentence)
 
 
 def revision_fall(baselines: Sequence[Baseline], state: ClusterState) -> Fall | None:

@@ -57,6 +57,7 @@ from ...values.secret import Secret
 from .baselines import baseline_of, newest_backups, read_baselines, revision_fall
 from .damaged_members import SalvageRequest
 from .drill import DrillSite, drill_and_compare
+from .fall_report import fall_finding
 from .history import choose_history
 from .known import is_elsewhere
 from .locations import store as backups
@@ -203,7 +204,7 @@ def _find_loss(
         if fall.sighting:  # journal the fall now: the backup may still fail, or prove no revision
             session.record_event(fall.sighting)
         fell_from = fall.from_revision
-        problems.append(fall.finding(session.cluster.name, see("status") if ahead else NO_FIX))
+        problems.append(fall_finding(fall, session.cluster.name, see("status") if ahead else NO_FIX))
     return fell_from, problems
 
 

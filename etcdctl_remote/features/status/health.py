@@ -19,8 +19,7 @@ from ...observed.member import answers, etcdctl
 from ...observed.member.member_state import Endpoint
 from ...remote.host import Command, Host
 from ...values.codes import Coded
-from ...values.fix import NO_FIX, see
-from ..backups.baselines import local_baselines, remember_fall, revision_fall_in
+from ..backups.baselines import local_baselines, revision_fall_in
 from ..backups.newer_records import read_records
 
 TIMEOUT = 5
@@ -63,11 +62,13 @@ def health(session: Session) -> HealthReport:
         if endpoint.healthy and endpoint.node in statuses
     }
     if fall := revision_fall_in(baselines, serving.values()):  # the revision is below a baseline
+        from ...values.fix import NO_FIX, see  # noqa: PLC0415 (a healthy cluster needs no advice)
+        from ..backups.fall_report import fall_finding, remember_fall  # noqa: PLC0415
+
         remember_fall(session.without(failed_hosts), "health", baselines, fall)
         has_newer_copy = any(fault.code == "newer-data" for fault in faults.values())
-        faults |= dict.fromkeys(
-            serving, fall.finding(session.cluster.name, see("status") if has_newer_copy else NO_FIX).sentence
-        )
+        finding = fall_finding(fall, session.cluster.name, see("status") if has_newer_copy else NO_FIX)
+        faults |= dict.fromkeys(serving, finding.sentence)
     return HealthReport(session.cluster.name, tuple(_with_fault(endpoint, faults) for endpoint in endpoints))
 
 

@@ -23,7 +23,8 @@ from ...observed.state import ClusterState, Data
 from ...pki.generation import Generation
 from ...values.finding import ANY_MEMBER_FAULT, Finding, Layer, Trait, consequences, in_layer
 from ...values.fix import by_hand, run
-from ..backups.baselines import Fall, local_baselines, remember_fall, revision_fall
+from ..backups.baselines import Fall, local_baselines, revision_fall
+from ..backups.fall_report import fall_finding, remember_fall
 from ..backups.known import known_backups
 from ..backups.newer_records import newer_records
 from ..compare.revisions import RevisionGap, observed_gap
@@ -239,7 +240,7 @@ def _about_data(cluster: ClusterSpec, facts: _StatusFacts) -> Iterator[Finding]:
         yield replace(finding, layer=Layer.DATA, explains=consequences(finding.nodes, ANY_MEMBER_FAULT))
     if facts.fall:
         rebuild = advise_rebuild(doubt.copies or CopyRanking())
-        yield replace(facts.fall.finding(cluster.name, rebuild), layer=Layer.DATA)
+        yield replace(fall_finding(facts.fall, cluster.name, rebuild), layer=Layer.DATA)
     if facts.gap:
         skipping = {fault.node for fault in facts.write_faults if fault.has(Trait.SKIPS_ENTRIES)}
         is_explained = skipping and skipping.issuperset(facts.gap.minority)

@@ -19,9 +19,9 @@ from etcdctl_remote.features.backups.baselines import (
     baseline_of,
     find_fall,
     local_baselines,
-    remember_fall,
     revision_fall,
 )
+from etcdctl_remote.features.backups.fall_report import remember_fall
 from etcdctl_remote.features.backups.locations.folder import Folder
 from etcdctl_remote.features.backups.stored.agreement import Agreement, Confirmation
 from etcdctl_remote.plan.journal import Journal
