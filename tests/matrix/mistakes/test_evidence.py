@@ -59,7 +59,10 @@ ON_ONE_MEMBER = {
     ),
     ("LimitAS=3G",): ("undo the difference in LimitAS in",),
     ("RestrictAddressFamilies=AF_UNIX",): ("undo the difference in RestrictAddressFamilies in",),
-    ("[Unit]", "Requires=failing.service", "After=failing.service"): ("Dependency failed", "correct Requires in"),
+    ("[Unit]", "Requires=failing.service", "After=failing.service"): (
+        "Dependency failed",
+        "correct Requires in",
+    ),
     ("ExecStartPre=/bin/false --password hunter2",): ("n3: systemd cannot run etcd", "ExecStartPre=…"),
 }
 

@@ -107,7 +107,7 @@ def test_node_with_a_copy_of_another_members_disk_is_refused(tmp_path: Path) -> 
     copied = replace(n1, node="n6", unit=idle, endpoint=None, members=None)
     state = replace(state, hosts={**state.hosts, "n6": copied})
     assert member_of(six_nodes.cluster, state, six_nodes.cluster.node("n6")) is None
-    for name, reason in (("n6", "is marked as the member n1"), ("n1", "n6 also claims to be member")):
+    for name, reason in (("n6", "is a copy of n1"), ("n1", "n6 also claims to be member")):
         with pytest.raises(Refused) as caught:
             find(six_nodes.cluster, state, name)
         assert reason in caught.value.hosts[name]
