@@ -90,11 +90,13 @@ def assert_works(cluster, application):
     assert f"the settings of {application.title}" in done.out, done
 
 
-def run_advised(cluster, text):
+def run_advised(cluster, text, form=r"`(?P<line>[^`]+)` on (?P<host>n\d)"):
     """Type the commands that a text has for its hosts."""
-    commands = re.findall(r"on (n\d), run `([^`]+)`", " ".join(text.split()))
+    commands = list(re.finditer(form, " ".join(text.split())))
     assert commands, text
-    return [execute(cluster.whole_lab.node(host), f"{command} 2>&1") for host, command in commands]
+    return [
+        execute(cluster.whole_lab.node(command["host"]), f"{command['line']} 2>&1") for command in commands
+    ]
 
 
 def test_an_api_server_without_certificates(cluster):
@@ -181,7 +183,7 @@ def test_patroni_with_the_section_for_v2(cluster):
         cluster,
         "uses etcd's v2 API",
         f"etcd: ({CONFIG}:3)",
-        "rename that section to etcd3:, and restart Patroni",
+        "rename that section to etcd3: and restart Patroni",
     )
     assert_works(cluster, Patroni.working(cluster))
 
@@ -215,7 +217,7 @@ def test_a_bare_etcdctl_on_a_member_with_tls(cluster):
     )
     output = attached.run(cluster.lab, "check").out
     assert f'one from "{CA_NAME}" (in {CA})' in output
-    (answer,) = run_advised(cluster, output)
+    (answer,) = run_advised(cluster, output, form=r"on (?P<host>n\d), run `(?P<line>[^`]+)`")
     assert "is healthy" in answer
 
 
