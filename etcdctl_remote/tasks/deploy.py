@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from ..engine.session.task_policy import DEPLOY, PLAN, StoreUse, TaskPolicy, rebuild_policy, upkeep_policy
+from ..engine.session.deploy_policy import DEPLOY, PLAN
+from ..engine.session.task_policy import StoreUse, TaskPolicy, rebuild_policy, upkeep_policy
 from ..errors import UsageError
 from ..values.ending import BY_DEPLOY, Ending
 from .runner.deferred import Deferred

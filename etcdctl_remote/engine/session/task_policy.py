@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING, Literal
 from ...desired.inventory.abilities import allows
 from ...errors import Refused
 from ...values.codes import Coded
-from ...values.ending import Ending
 
 if TYPE_CHECKING:
     from ...desired.inventory.model import ClusterSpec
     from ...pki.generation import Due
+    from ...values.ending import Ending
 
 Mode = Literal["read", "command", "change"]
 """`read`: the connections refuse every command that could change a host. `command`: they allow such commands, and the
@@ -145,18 +145,6 @@ class TaskPolicy:
     @property
     def sets_auth(self) -> bool:
         return self.clients is not None and self.clients.sets_auth
-
-
-DEPLOY = TaskPolicy(
-    "deploy",
-    clients=ClientUpdate(sets_auth=True, admits=True),
-    sets_schedule=True,
-    converges=True,
-    sets_recipients=True,
-    ends_rebuild=True,
-    ending=Ending("deploy"),
-)
-PLAN = replace(DEPLOY, task="plan", mode="read", needs_users=False)
 
 
 def upkeep_policy(task: str, ending: Ending | None = None) -> TaskPolicy:

@@ -29,9 +29,10 @@ from ...desired.inventory.summary import (
     summary,
     written_address,
 )
+from ...engine.session.deploy_policy import DEPLOY
 from ...engine.session.histories import FETCH
 from ...engine.session.session import Session
-from ...engine.session.task_policy import DEPLOY, TaskPolicy
+from ...engine.session.task_policy import TaskPolicy
 from ...errors import Refused, mark_unchanged
 from ...observed.host.change_record import Author, Entry, InventoryEntry
 from ...plan.step import Plan

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ...engine.session.consent import Consent
+from ...engine.session.deploy_policy import PLAN
 from ...engine.session.session import Guards, Session
-from ...engine.session.task_policy import PLAN
 from ...engine.session.user_interface import UserInterface
 from ...errors import Problem
 from ...features.converge.converge import converge

@@ -8,7 +8,8 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.engine.session.task_policy import DEPLOY, read_policy, upkeep_policy
+from etcdctl_remote.engine.session.deploy_policy import DEPLOY
+from etcdctl_remote.engine.session.task_policy import read_policy, upkeep_policy
 from etcdctl_remote.features.team.taking_over import takes_over
 from etcdctl_remote.values.ending import Ending
 from tests import released
