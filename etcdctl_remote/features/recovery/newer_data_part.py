@@ -18,7 +18,6 @@ from ...plan.steps.membership import RemoveMember
 from ...plan.steps.restore import SwapData
 from ...plan.unsafe_starts import hosts_to_start
 from ...values.dangers import Circumstance, Danger
-from ..backups.newer_advice import given_up
 from ..backups.newer_records import NewerMembers, undecided_nodes
 
 
@@ -54,7 +53,7 @@ class NewerDataPart(Part):
         return Plan("").with_dangers([Danger(Circumstance.GIVES_UP_WRITES, danger)])
 
     def _judge(self, state: ClusterState, newer: NewerMembers, discarded: set[str]) -> Plan:
-        from ..backups.newer_advice import DataChoice
+        from ..backups.newer_advice import DataChoice, given_up
         from .other_sides import describe_own_writes
 
         if undecided_nodes(newer):
