@@ -45,6 +45,8 @@ class Trait(Flag):
     """etcd notices the fix only at its next start."""
     MENDED_BY_RESTART = auto()
     """The member only has to load its changed files."""
+    FORBIDS_START = auto()
+    """The member must not be started as it is."""
     CERTIFICATES = auto()
     """Other certificates would help."""
     PEER_PORT = auto()
@@ -86,6 +88,8 @@ class Finding:
     """The nodes that are unhealthy because of it."""
     explains: Consequences = frozenset()
     """The findings of other layers that `status` leaves out for this one."""
+    yields_to: Consequences = frozenset()
+    """The findings for which `status` leaves this one out, because they say more."""
     traits: Trait = Trait.NONE
 
     @property

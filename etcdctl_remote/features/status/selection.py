@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from ...values.finding import ANY_MEMBER_FAULT, ANY_NODE, Finding, Layer
+from ...values.finding import ANY_MEMBER_FAULT, ANY_NODE, Finding, Layer, Trait
 
 ABOUT_DATA = ("data-lost", "disk-unmounted", "wrong-data", "cloned-host", "first-identity")
 """The codes that say that a member must not start with the data that it has."""
@@ -16,19 +16,27 @@ EXPLAINED_OUTAGE = Finding("no-quorum", "there is no quorum until that is correc
 def select(findings: Iterable[Finding]) -> tuple[Finding, ...]:
     """Drop what is dangerous, only a consequence, or repeated, and order the rest. `Layer.DATA` always stays."""
     safe = _without_unsafe_advice(sorted(findings, key=lambda finding: finding.layer))
-    distinct = _merged(_first_of_each_topic(_without_consequences(safe)))
+    distinct = _merged(_first_of_each_topic(_without_consequences(_without_weaker(safe))))
     return tuple(sorted(distinct, key=lambda finding: finding.layer))
 
 
 def _without_unsafe_advice(findings: Sequence[Finding]) -> list[Finding]:
-    """Drop the advice on making systemd run a member that lacks its data: our unit refuses that start on purpose."""
-    on_data = (finding for finding in findings if finding.layer is Layer.DATA or finding.code in ABOUT_DATA)
-    without_data = {node for finding in on_data for node in finding.nodes}
+    """Drop the advice on making systemd run a member that must not start. Our unit may refuse that start on purpose."""
+    held_back = {node for finding in findings if _forbids_start(finding) for node in finding.nodes}
     return [
         finding
         for finding in findings
-        if finding.layer is not Layer.SYSTEMD or without_data.isdisjoint(finding.nodes)
+        if finding.layer is not Layer.SYSTEMD or held_back.isdisjoint(finding.nodes)
     ]
+
+
+def _forbids_start(finding: Finding) -> bool:
+    return finding.layer is Layer.DATA or finding.code in ABOUT_DATA or finding.has(Trait.FORBIDS_START)
+
+
+def _without_weaker(findings: Sequence[Finding]) -> list[Finding]:
+    found = {(node, finding.code) for finding in findings for node in finding.nodes}
+    return [finding for finding in findings if found.isdisjoint(finding.yields_to)]
 
 
 def _without_consequences(findings: Sequence[Finding]) -> Iterator[Finding]:

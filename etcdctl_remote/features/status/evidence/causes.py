@@ -34,10 +34,15 @@ def cause_in(member: HostEvidence) -> Finding | None:
     then_start = by_hand(fix).then(wording_on(member.observed).start_edited(member.node)) if fix else NO_FIX
     if member.log.could_not_run and is_deployed(member):
         then_start = with_edit_as_suspect(then_start)
-    explains = consequences([member.node], *_SYMPTOMS)
-    return Finding("unhealthy", symptom, then_start, layer=Layer.SYSTEMD, explains=explains).of(
-        member.node, ": "
+    finding = Finding(
+        "unhealthy",
+        symptom,
+        then_start,
+        layer=Layer.SYSTEMD,
+        explains=consequences([member.node], *_SYMPTOMS),
+        yields_to=consequences([member.node] if _is_as_deployed(member) else [], "needs-repair"),
     )
+    return finding.of(member.node, ": ")
 
 
 def stored_alarms(state: ClusterState, members: Iterable[HostEvidence]) -> Iterator[Finding]:
@@ -49,16 +54,18 @@ def stored_alarms(state: ClusterState, members: Iterable[HostEvidence]) -> Itera
         )
 
 
-def doubts_account(member: HostEvidence) -> bool:
-    """Whether systemd fails on a user or group that may be a typo: `deploy` did not write it, or the unit was edited."""
+def _is_as_deployed(member: HostEvidence) -> bool:
+    """Whether this is our installation, and systemd does not fail on a user or group that may be a typo in an edit."""
     concerned = unit_options.in_messages(member.options, member.log.systemd)
     accounts = unit_options.with_names(concerned, ("User", "*Group*"))
     is_edited = member.unit.get("NeedDaemonReload") == "yes"
-    return any(is_edited or not is_ours(member, option) for option in accounts)
+    return is_deployed(member) and not any(is_edited or not is_ours(member, option) for option in accounts)
 
 
 def _systemd_cannot_run_etcd(member: HostEvidence) -> tuple[str, str] | None:
-    if not member.log.could_not_run:
+    failure = member.observed.failure
+    is_known_message = failure and failure.kind and _is_as_deployed(member)  # `log_patterns.py` has its fix
+    if is_known_message or not member.log.could_not_run:
         return None
     concerned = concerned_options(member)
     options = [option for option in concerned if not is_ours(member, option)] or concerned

@@ -2,22 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from ....desired.inventory.abilities import is_managed
 from ....engine.session.session import Session
 from ....local.background import start_in_background
-from ....observed.diagnosis.data_loss import describe_damage
 from ....observed.diagnosis.examine import LINES
 from ....observed.diagnosis.remedies import runner_on
-from ....observed.diagnosis.start_obstacles import fails_to_start, obstacles
+from ....observed.diagnosis.start_obstacles import fails_to_start
 from ....observed.member.matching import member_of
 from ....observed.state import ClusterState, HostState
 from ....values.finding import Clue, Finding, Layer
 from ....values.fix import NO_FIX, Fix
 from . import gather
-from .causes import cause_in, doubts_account, stored_alarms
+from .causes import cause_in, stored_alarms
 from .clues import clues
 from .excerpt import about_peer
 from .gather import HostEvidence
@@ -94,7 +92,7 @@ def read_evidence(session: Session, state: ClusterState, suspects: Collection[st
     undoing = {
         member.node: advise_undoing(member, working) for member in failing if fails_to_start(member.observed)
     }
-    causes = (*_causes(session, failing), *stored_alarms(state, failing))
+    causes = (*filter(None, map(cause_in, failing)), *stored_alarms(state, failing))
     return StatusEvidence(by_node, causes, [member.node for member in failing], undoing)
 
 
@@ -113,18 +111,3 @@ def _leaders_clues(session: Session, state: ClusterState, suspects: Collection[s
     leaders = {name: host for name, host in state.serving.items() if name == state.leader}
     answers, _ = session.fleet.ask(leaders, read, "read the leader's log")
     return next(iter(answers.values()), {})
-
-
-def _causes(session: Session, members: Sequence[HostEvidence]) -> Iterator[Finding]:
-    """Yield the causes in the evidence, except where another rule has better advice.
-
-    Another rule has it if a setting or damaged data forbids the start, or if our own installation has a known fault.
-    """
-    for member in members:
-        host = member.observed
-        has_own_rule = obstacles(host) or (member.log.could_not_run and host.failure and host.failure.kind)
-        is_left_to_rule = has_own_rule and is_managed(session.cluster) and not doubts_account(member)
-        if host.overrides or describe_damage(host) or is_left_to_rule:  # overrides: unsafe settings
-            continue
-        if cause := cause_in(member):
-            yield cause
