@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
-from ....observed.diagnosis.start_sources import Launch, SourceKind, StartSource, launch, option
+from ....observed.diagnosis.start_sources import Launch, SourcedValue, SourceKind, StartSource, launch, option
 from ....remote.runners import Unit
 from ....values import untrusted
 from . import config
@@ -102,6 +102,11 @@ class FoundService:
         return launch([self._loaded], [from_systemd, *files])
 
     @property
+    def settings(self) -> dict[str, SourcedValue]:
+        """What its next start gives etcd, by flag."""
+        return {**self.start.variables, **self.start.flags}
+
+    @property
     def _directory_variables(self) -> str:
         """The variables by which systemd tells the unit its directories."""
         variables = {}
@@ -122,7 +127,7 @@ class FoundService:
 
 def read_service(service: FoundService, processes: Sequence[EtcdProcess]) -> FoundEtcd | None:
     """Return the etcd that a unit runs or would start."""
-    declared = _declared_etcd(service)
+    declared = _declared_etcd(service, service.settings)
     process = next(filter(service.runs, processes), None)
     is_started_directly = process is not None and service.start.words[:1] == (process.program,)
     next_flags = declared.flags if service.start.runs_etcd or is_started_directly else {}
@@ -142,10 +147,15 @@ def read_unit_without_settings(service: FoundService, run_by: str) -> FoundEtcd 
     is_rejected = service.shown("LoadState") in ("bad-setting", "error")
     if not (service.start.runs_etcd or (is_rejected and service.name in (run_by, "etcd.service"))):
         return None
-    etcd = _declared_etcd(service)
+    garbled = [setting for setting in service.settings.values() if not setting.value.isprintable()]
+    etcd = _declared_etcd(service, {} if garbled else service.settings)
+    unit_file = etcd.unit_files[0] if etcd.unit_files else service.name
     if is_rejected:
-        unit_file = etcd.unit_files[0] if etcd.unit_files else service.name
         return etcd.without_settings(f"systemd cannot load {unit_file}", f"correct {unit_file}")
+    if garbled:
+        place = untrusted.line(f"{garbled[0].variable} in {garbled[0].source.path_in_unit or unit_file}")
+        why = f"{place} has a line break or control character, as after an open quote"
+        return etcd.without_settings(why, f"correct {place}")
     required = re.findall(r"^EnvironmentFiles=(.*) \(ignore_errors=no", service.properties, re.M)
     if missing := [path for path in etcd.missing_files if path in required]:
         return etcd.without_settings(
@@ -154,8 +164,7 @@ def read_unit_without_settings(service: FoundService, run_by: str) -> FoundEtcd 
     return etcd
 
 
-def _declared_etcd(service: FoundService) -> FoundEtcd:
-    settings = {**service.start.variables, **service.start.flags}
+def _declared_etcd(service: FoundService, settings: Mapping[str, SourcedValue]) -> FoundEtcd:
     words = [f"--{flag}={setting.value}" for flag, setting in settings.items()]
     program = re.search(r"/[\w./-]*/etcd(?= )", service.shown("ExecStart"), re.ASCII)
     variable_files = re.findall(r"^EnvironmentFiles=(.*) \(", service.properties, re.M)

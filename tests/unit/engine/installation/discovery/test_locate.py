@@ -126,6 +126,13 @@ def test_a_unit_that_has_lost_its_settings_is_not_offered_for_a_start():
     assert "its settings are unknown" in next(overrides(etcd)).problem
 
 
+def test_an_open_quote_is_named_with_its_variable_and_file():
+    variables = 'ETCD_NAME="a\nETCD_DATA_DIR="/d"\n'
+    etcd = find(unit("/usr/bin/etcd", variables=variables), run_by="store.service", data_dir="/d")
+    assert (etcd.runner, etcd.data) == (Unit("store.service"), "/d")
+    assert str(next(overrides(etcd)).fix) == "correct ETCD_NAME in /etc/default/etcd, then run `start`"
+
+
 def test_a_unit_without_settings_is_found_if_nothing_else_is():
     etcd = find(unit("/usr/bin/etcd"))
     assert (etcd.runner.key, etcd.data, etcd.why_settings_unknown) == ("store.service", "/default.etcd", "")
