@@ -30,7 +30,7 @@ class Need:
 
 
 NEEDS = {
-    "MemoryMax": Need("memory", 12 << 20, 32 << 20, "OOM|oom-kill|status=9/KILL|out of memory"),
+    "MemoryMax": Need("memory", 12 << 20, 32 << 20, "OOM|oom-kill|out of memory"),
     "LimitNOFILE": Need("open files", 151, 151, "too many open files|file descriptor limit"),
     "TasksMax": Need("threads", 5, 5, "new OS thread|pthread_create|Resource temporarily unavailable"),
 }

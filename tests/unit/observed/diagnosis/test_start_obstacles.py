@@ -194,6 +194,13 @@ def test_a_kill_for_memory_names_the_limit_and_its_file():
     assert "add more" not in output
 
 
+def test_a_kill_that_systemd_does_not_lay_to_memory_is_not_blamed_on_an_ample_limit():
+    killed = Failure(
+        ("code=killed, status=9/KILL",), "etcd was killed", by_hand("look"), Topic.OWN, ended=True
+    )
+    assert "MemoryMax" not in status_text(state_with(down(2, "limit=/d/a.conf|MemoryMax=1G", failure=killed)))
+
+
 def test_low_inodes_are_a_warning_and_no_inodes_a_fault():
     few = status_text(state_with(member(2, inodes=Disk("/", size=1000, free=30))))
     none = status_text(state_with(member(2, inodes=Disk("/", size=1000, free=0))))
