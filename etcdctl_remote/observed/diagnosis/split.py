@@ -98,8 +98,12 @@ def describe_split(state: ClusterState) -> Finding | None:
         "A member was restored on its own, or started without its data or with --force-new-cluster, or it keeps the "
         "identity of a first start before it was configured"
     )
+    never_formed = len(state.hosts) > 1 and all(map(lists_only_itself, state.hosts.values()))
+    if never_formed:
+        causes = "No member's initial-cluster names the others, so each has founded a cluster of its own"
     fix = steps(
         "delete no data",
+        "list all members in each one's initial-cluster" if never_formed and _is_attached(state) else "",
         _advise_on_firewall(state),
         _advise_on_outsiders(state),
         run("recover", node="NODE").which(
@@ -110,13 +114,16 @@ def describe_split(state: ClusterState) -> Finding | None:
     return Finding(_SPLIT, f"the cluster is split: {'; '.join(sides)}", fix, details=(causes,))
 
 
+def _is_attached(state: ClusterState) -> bool:
+    return any(host.installed and host.installed.connect for host in state.hosts.values())
+
+
 def _advise_on_firewall(state: ClusterState) -> Fix:
     """Warn of sides that would take each other's messages. Members with different cluster IDs reject them."""
     cluster_ids = {host.ids_in_log[0] for host in state.hosts.values() if host.ids_in_log}
     if len(cluster_ids) == len(state.hosts) and not state.unreachable:
         return NO_FIX
-    is_attached = any(host.installed and host.installed.connect for host in state.hosts.values())
-    stop = by_hand("stop etcd on all hosts") if is_attached else run("stop")
+    stop = by_hand("stop etcd on all hosts") if _is_attached(state) else run("stop")
     return when(
         "if a firewall keeps the sides apart",
         stop.remark("before you open it, or one side can stop the other"),

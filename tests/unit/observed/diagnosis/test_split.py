@@ -11,11 +11,13 @@ import pytest
 
 from etcdctl_remote.features.status.views.reports import status_table
 from etcdctl_remote.observed.diagnosis.split import (
+    describe_split,
     is_split_under_one_id,
     several_serve_alone,
     sides_with_quorum,
     without_split,
 )
+from etcdctl_remote.observed.host.unit_state import UnitConfig
 from etcdctl_remote.observed.state import ClusterState
 from tests.unit.observed.host_states import (
     IDS,
@@ -93,3 +95,14 @@ def test_a_side_with_another_cluster_id_is_left_to_the_comparison_of_ids():
 )
 def test_a_member_of_the_same_cluster_is_no_side(state):
     assert sides_with_quorum(state) == ()
+
+
+@pytest.mark.parametrize(("founders", "is_blamed"), [("", True), ("n1=https://a:1,n2=https://b:1", False)])
+def test_initial_cluster_is_blamed_only_if_no_member_lists_another(founders, is_blamed):
+    def attached(name, initial_cluster):
+        host = restored_alone(name, revision=1)
+        unit = replace(host.unit, flags=(f"--name={name}", f"--initial-cluster={initial_cluster}"))
+        return replace(host, unit=unit, installed=UnitConfig("/d", "", "", "", "", connect=print))
+
+    state = without_split(ClusterState({"n1": attached("n1", ""), "n2": attached("n2", founders)}))
+    assert ("initial-cluster" in str(describe_split(state).fix)) == is_blamed
