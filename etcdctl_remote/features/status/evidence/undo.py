@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
+from posixpath import basename
 
 from ....observed.diagnosis.remedies import wording_on
 from ....values.fix import NO_FIX, Fix, by_hand
@@ -21,6 +22,10 @@ _NEVER_UNDONE = (
 
 def advise_undoing(member: HostEvidence, working: Sequence[HostEvidence]) -> Fix:
     """Advise it only for differences from the `working` members, in files that have changed."""
+    if "etcd" in map(
+        basename, member.changed
+    ):  # another version may need the differences, and may have written data
+        return NO_FIX
     options = odd_options(member, working)
     flags = odd_flags(member, working)
     if any(fnmatchcase(name, pattern) for name in (*options, *flags) for pattern in _NEVER_UNDONE):

@@ -103,10 +103,12 @@ shift 4
 user=
 unit_files=
 variable_files=
+program=
 own_flags=
 if [ -n "$service" ]; then
   unit_files=$(systemctl show -p FragmentPath --value -- "$service" && systemctl show -p DropInPaths --value -- "$service")
   variable_files=$(systemctl show -p EnvironmentFiles --value -- "$service" | sed 's/ (ignore_errors=.*//')
+  program=$(systemctl show -p ExecStart --value -- "$service" | sed -n 's/^{ path=\([^ ]*\) .*/\1/p')
   section options
   # shellcheck disable=SC2086 # a list
   print_options $unit_files
@@ -119,7 +121,7 @@ fi
 [ -z "$service" ] || describe_unit $unit_files
 section changed
 # shellcheck disable=SC2046,SC2086 # lists
-stat -L -c '%Z %n' -- $unit_files $variable_files $(printf '%s\n' "$own_flags" | sed -n 's/^--[a-z-]*-file=//p') "$@"
+stat -L -c '%Z %n' -- $unit_files $variable_files $program $(printf '%s\n' "$own_flags" | sed -n 's/^--[a-z-]*-file=//p') "$@"
 section bucket
 (print_first_bucket)
 echo

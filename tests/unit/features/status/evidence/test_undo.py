@@ -53,6 +53,10 @@ def test_another_tools_member_is_told_the_file_and_to_start():
     )
 
 
+def test_nothing_is_undone_beside_a_new_program():
+    assert advise_undoing(failing("LimitAS=3G", changed=(DROP_IN, "/usr/bin/etcd")), WORKING) == NO_FIX
+
+
 def test_a_changed_file_is_no_cause_without_a_difference_from_a_working_member():
     assert advise_undoing(failing(), WORKING) == NO_FIX
     assert advise_undoing(failing("LimitAS=3G", flags={"max-wals": "0"}), []) == NO_FIX
