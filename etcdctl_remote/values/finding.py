@@ -53,8 +53,6 @@ class Trait(Flag):
     CLIENT_PORT = auto()
     BLOCKS_CLIENTS = auto()
     """No client can connect, although the member listens for clients."""
-    SKIPS_ENTRIES = auto()
-    """The member does not apply new entries of the log."""
 
 
 @dataclass(frozen=True)

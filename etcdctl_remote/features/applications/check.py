@@ -21,8 +21,7 @@ from ...values.finding import Finding, Layer
 from ...values.fix import by_hand, see
 from ...values.quantities import join_words
 from ..patroni import patroni as patroni_versions
-from ..status.rejected_clients import describe_rejected, still_rejected
-from ..status.rejections import SHOWN, RejectedClient
+from ..status.rejections import SHOWN, RejectedClient, describe_rejected, still_rejected
 from ..status.stop_signals import read_recent_logs
 from . import patroni
 from .check_host import HostReport, check_host

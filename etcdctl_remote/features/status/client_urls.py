@@ -1,10 +1,14 @@
-"""A quick test for a healthy cluster: can a client on another host connect to each advertised URL?"""
+"""Quick tests for `status` and `health`: does each advertised URL work, and has each host kept its address?"""
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from ...engine.session.session import Session
+from ...observed.certificates.on_node import NodeCertificates
 from ...observed.connectivity import client_check
 from ...observed.connectivity.setup import Url, public, urls_in
+from ...observed.host.addresses import AddressFault
 from ...observed.state import ClusterState
 
 WorkingUrls = set[tuple[str, Url]]
@@ -29,3 +33,18 @@ def doubts_client_urls(state: ClusterState, working: WorkingUrls) -> bool:
         if (node := state.node_of(member)) in state.serving and not member.listed_as
         for url in public(urls_in(*member.client_urls))  # without the loopback, unless there is no other
     )
+
+
+def address_faults(
+    session: Session, state: ClusterState, certificates: Mapping[str, NodeCertificates]
+) -> list[AddressFault]:
+    """List where an attached cluster still uses former addresses, except during an unfinished restore.
+
+    During a restore the hosts may have different data, and the advice would start members.
+    """
+    from ..attach.installation.record import read_restores  # noqa: PLC0415 (slow to load)
+
+    if session.cluster.cluster_id is None:
+        return []  # the members have never had a cluster, and so no former address
+    faults = session.observer.address_faults(state, certificates)
+    return [] if faults and read_restores(session).unfinished else faults  # read the record only if needed

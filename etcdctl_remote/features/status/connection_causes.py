@@ -23,23 +23,23 @@ from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.state import ClusterState, quorum
 from ...values.finding import ANY_MEMBER_FAULT, Finding, Layer, Trait, anywhere, consequences
 from . import fault_tolerance
-from .connection_report import ConnectionFaults, ConnectionScope
+from .during_restore import RESTORE, unless_restoring
 
 
-def find_connection_causes(session: Session, state: ClusterState, scope: ConnectionScope) -> ConnectionFaults:
-    left_out = {*scope.left_out, *nodes_with_own_cause(session.cluster, state)}
-    test = follow_connections(session, state, left_out, revision_fell=scope.revision_fell)
-    lost_data = {
-        node for node in state.hosts if _may_have_lost_data(session.cluster, test.evidence, test.causes, node)
-    }
+def find_connection_causes(
+    session: Session, state: ClusterState, left_out: Collection[str], *, revision_fell: bool
+) -> tuple[list[Finding], dict[tuple[str, str], str]]:
+    """Test the connections of all members but those `left_out`. Return the findings, and the outcome of each link."""
+    left_out = {*left_out, *nodes_with_own_cause(session.cluster, state)}
+    test = follow_connections(session, state, left_out, revision_fell=revision_fell)
+    lost_data = {node for node in state.hosts if _may_have_lost_data(session.cluster, test.evidence, node)}
     causes = [
         _placed(cause, state, keeps_advice=left_out | lost_data)
         for cause in test.causes
         if not (cause.code == "unhealthy" and cause.node in lost_data)  # it must not be helped to start empty
-        and not (scope.restoring and cause.topic in DATA_TOPICS)
     ]
-    unexplained = () if left_out else _without_cause(session.cluster, state, test)
-    return ConnectionFaults((*unexplained, *test.findings(causes)), _links(test))
+    unexplained = () if left_out else _without_cause(session.cluster, state, test.evidence, lost_data)
+    return [*unexplained, *test.findings(causes)], _links(test)
 
 
 def _placed(cause: Finding, state: ClusterState, keeps_advice: Collection[str]) -> Finding:
@@ -48,44 +48,47 @@ def _placed(cause: Finding, state: ClusterState, keeps_advice: Collection[str]) 
     does_harm = victims or cause.has(Trait.PEER_PORT | Trait.BLOCKS_CLIENTS)
     if victims and not state.has_quorum:
         victims.update(state.up_but_not_serving)  # they wait for a quorum
-    explains = consequences(victims.difference(keeps_advice), ANY_MEMBER_FAULT)
+    found_again = cause.nodes if cause.topic == DATA_DIR else ()  # the data lies in another directory
+    explains = consequences(victims.difference(keeps_advice).union(found_again), ANY_MEMBER_FAULT)
+    if explains:
+        explains |= anywhere("no-quorum")
+    if victims or cause.has(Trait.PEER_PORT):
+        explains |= anywhere("no-cause-found") | consequences(state.serving, "no-peer-link")
     host = state.hosts.get(cause.node)
     is_guess = not cause.basis.is_decisive and host and fails_to_start(host)
     return replace(
         cause,
         layer=Layer.CONNECTION if does_harm and not is_guess else Layer.WARNING,
-        explains=explains and explains | anywhere("no-quorum"),
+        explains=explains,
+        yields_to=RESTORE if cause.topic in DATA_TOPICS else frozenset(),
     )
 
 
-def _may_have_lost_data(
-    cluster: ClusterSpec, evidence: ConnectionEvidence, causes: Collection[Finding], node: str
-) -> bool:
+def _may_have_lost_data(cluster: ClusterSpec, evidence: ConnectionEvidence, node: str) -> bool:
     """Whether a node without data may have been a member. `status` must report that, whatever else is wrong there."""
     member = evidence.members.get(node)
-    has_data_dir_cause = any((cause.node, cause.topic) == (node, DATA_DIR) for cause in causes)
-    if member is None or member.has_data or has_data_dir_cause:
+    if member is None or member.has_data:
         return False
     entry = member.entry_in(evidence.usual_member_list)
     return entry.started if entry else cluster.cluster_id is not None  # unlisted: if the cluster has formed
 
 
-def _without_cause(cluster: ClusterSpec, state: ClusterState, test: Connectivity) -> list[Finding]:
-    """Report the members and links that fail without a known cause, although enough members run."""
-    unhealthy = {name for name, host in state.hosts.items() if not host.health.ok}
-    proven = (cause for cause in test.causes if cause.basis.is_decisive)
-    if any(cause.has(Trait.PEER_PORT) or cause.victims & unhealthy for cause in proven):
-        return []
-    verb = "confirmed" if any(cause.has(Trait.PEER_PORT) for cause in test.causes) else "found"
+def _without_cause(
+    cluster: ClusterSpec, state: ClusterState, evidence: ConnectionEvidence, lost_data: Collection[str]
+) -> list[Finding]:
+    """Report the members and links that fail although enough members run. A proven cause replaces these findings."""
     running = sum(host.unit.running for host in state.hosts.values())
     enough_run = state.has_quorum or running >= quorum(state.voter_count(len(cluster.nodes)))
-    stalled = [name for name in state.up_but_not_serving if not state.hosts[name].may_be_serving]
+    stalled = [
+        name
+        for name in state.up_but_not_serving
+        if not (state.hosts[name].may_be_serving or name in lost_data)
+    ]
     if stalled and enough_run:
-        return [without_cause(test.evidence, stalled, verb)]
-    if cut := fault_tolerance.broken_links(state):
-        ends = tuple(sorted({name for link in cut for name in (link.first, link.second)}))
+        return unless_restoring([without_cause(evidence, stalled)])
+    if ends := fault_tolerance.unlinked_members(state):
         link = Finding("no-peer-link", fault_tolerance.describe(state), nodes=ends, layer=Layer.WARNING)
-        return [link, without_cause(test.evidence, ends, verb)]
+        return [link, without_cause(evidence, ends)]
     return []
 
 

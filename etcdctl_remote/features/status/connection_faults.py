@@ -10,6 +10,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...desired.inventory.abilities import has_store
+from ...engine.rollout import pending_change
 from ...engine.session.session import Session
 from ...observed.certificates import attached
 from ...observed.certificates.handshake_failures import certificate_causes, uncertified_addresses
@@ -20,10 +21,9 @@ from ...observed.host.addresses import AddressFault
 from ...observed.state import ClusterState
 from ...values.basis import Basis
 from ...values.finding import Finding, Layer, Trait, anywhere, consequences
-from . import fault_tolerance
-from .client_urls import doubts_client_urls
-from .connection_report import ConnectionFaults, ConnectionScope
-from .former_addresses import address_faults
+from .client_urls import WorkingUrls, address_faults, doubts_client_urls
+from .fault_tolerance import broken_links
+from .report import Links
 from .status_advice import CERTIFICATES, cut_off_by_certificate
 
 _AT_FORMER_ADDRESS = (
@@ -31,23 +31,43 @@ _AT_FORMER_ADDRESS = (
     "first-identity", "not-in-inventory",
 )  # fmt: skip
 """The codes of what fails while a member uses an address that its host has lost. Wrong data is never among them."""
+_REJECTIONS = anywhere("client-rejected")
+"""Beside a fault of its own, a member may have rejected another member, or our test."""
 
 
 def connection_faults(
-    session: Session, state: ClusterState, on_disk: Mapping[str, NodeCertificates], scope: ConnectionScope
-) -> ConnectionFaults:
+    session: Session,
+    state: ClusterState,
+    on_disk: Mapping[str, NodeCertificates],
+    working: WorkingUrls,
+    *,
+    revision_fell: bool,
+) -> tuple[list[Finding], Links]:
     if any(host.copy_of for host in state.hosts.values()):  # a host runs a copy of another node's data
-        return ConnectionFaults()  # the copy and its original disturb each other
-    survey = Survey(session.cluster, session.certs.readable(), on_disk, unreachable={}, now=datetime.now(UTC))
-    if has_store(session.cluster):
-        wrong = list(_wrong_certificates(survey, state))
-        tested = _test_if_in_doubt(
-            session, state, replace(scope, left_out={*scope.left_out, *(each.node for each in wrong)})
-        )
-        return replace(tested, findings=(*wrong, *tested.findings))
-    former = list(map(_about_former_address, address_faults(session, state, on_disk)))
-    tested = _test_if_in_doubt(session, state, scope)
-    return replace(tested, findings=(*former, *tested.findings, *attached.findings(survey)))
+        return [], {}  # the copy and its original disturb each other
+    cluster = session.cluster
+    survey = Survey(cluster, session.certs.readable(), on_disk, unreachable={}, now=datetime.now(UTC))
+    left_out = set(pending_change.advice(cluster, state))  # the nodes in the middle of a change
+    if has_store(cluster):
+        findings = list(_wrong_certificates(survey, state))
+        left_out.update(finding.node for finding in findings)
+    else:
+        findings = list(map(_about_former_address, address_faults(session, state, on_disk)))
+    links: Links = {}
+    if (revision_fell or _is_in_doubt(state, working)) and not describe_split(
+        state
+    ):  # split members do serve
+        from .connection_causes import find_connection_causes  # noqa: PLC0415 (a healthy cluster needs none of this)
+
+        causes, links = find_connection_causes(session, state, left_out, revision_fell=revision_fell)
+        findings += causes
+    findings += attached.findings(survey)
+    return [replace(finding, explains=finding.explains | _REJECTIONS) for finding in findings], links
+
+
+def _is_in_doubt(state: ClusterState, working: WorkingUrls) -> bool:
+    unhealthy = any(host.installed and not host.health.ok for host in state.hosts.values())
+    return bool(unhealthy or state.foreign_hosts or broken_links(state)) or doubts_client_urls(state, working)
 
 
 def _wrong_certificates(survey: Survey, state: ClusterState) -> Iterator[Finding]:
@@ -69,15 +89,3 @@ def _about_former_address(fault: AddressFault) -> Finding:
         explains=consequences(fault.finding.nodes, *_AT_FORMER_ADDRESS) | anywhere("no-cause-found"),
         traits=Trait.BLOCKS_CLIENTS if fault.failing_url else Trait.NONE,
     )
-
-
-def _test_if_in_doubt(session: Session, state: ClusterState, scope: ConnectionScope) -> ConnectionFaults:
-    if describe_split(state):
-        return ConnectionFaults()  # a split explains the failures: its members do serve
-    unhealthy = any(host.installed and not host.health.ok for host in state.hosts.values())
-    broken = unhealthy or state.foreign_hosts or fault_tolerance.broken_links(state) or scope.revision_fell
-    if not (broken or doubts_client_urls(state, scope.working_urls)):
-        return ConnectionFaults()
-    from .connection_causes import find_connection_causes  # noqa: PLC0415 (a healthy cluster needs none of this)
-
-    return find_connection_causes(session, state, scope)

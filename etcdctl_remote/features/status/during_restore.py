@@ -11,8 +11,15 @@ from ...observed.diagnosis.faults import diagnose
 from ...observed.diagnosis.start_obstacles import obstacles
 from ...observed.host.disk import hidden_data
 from ...observed.state import ClusterState
-from ...values.finding import Finding, Trait
+from ...values.finding import Finding, Trait, anywhere
 from ...values.fix import run
+
+RESTORE = anywhere("restore-unfinished")
+"""Advice yields to this if it would disturb the unfinished run, whose members have different data on purpose."""
+
+
+def unless_restoring(findings: Iterable[Finding]) -> list[Finding]:
+    return [replace(finding, yields_to=finding.yields_to | RESTORE) for finding in findings]
 
 
 def advise_during_restore(

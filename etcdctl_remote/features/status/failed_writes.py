@@ -15,7 +15,7 @@ from ...observed.diagnosis.log_patterns import Topic
 from ...observed.diagnosis.remedies import RESTORE, wording_of
 from ...observed.host.disk import full
 from ...observed.state import ClusterState, HostState, quorum
-from ...values.finding import Finding, Layer, Trait
+from ...values.finding import Finding, Layer
 from ...values.fix import Fix, by_hand, run, see, steps, when
 
 WAIT = 5
@@ -101,14 +101,14 @@ def _unanswered_fault(node: str) -> Finding:
 
 
 def _skipping_fault(node: str, cut_log: str, fix: Fix) -> Finding:
-    """Describe a member that skips the log. That also explains why its revision differs."""
+    """Describe a member that skips the log. It lacks the writes that the others have applied since."""
     symptom = "it answers reads, but skips new log entries, because its database is ahead of its log"
     cause = (
         f"{_CUT} {cut_log}"
         if cut_log
         else "That happens when log files are lost, or the database file is replaced"
     )
-    return replace(_no_writes(node, symptom, fix, cause), traits=Trait.SKIPS_ENTRIES)
+    return replace(_no_writes(node, symptom, fix, cause), layer=Layer.DATA)
 
 
 def _advise_repair(cluster: ClusterSpec, state: ClusterState, node: str, skipping: Collection[str]) -> Fix:

@@ -6,11 +6,9 @@ failure, although all three members are healthy.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from itertools import combinations
 from math import comb
 
-from ...observed.health import MemberView
 from ...observed.state import ClusterState, quorum
 from ...plan.quorum_gate import largest_linked_group
 from ...plan.quorum_view import quorum_view
@@ -19,24 +17,18 @@ TRIALS = 10_000
 """The most combinations to try for one number of failures: enough for 15 voters. With more, the result may be too low."""
 
 
-@dataclass(frozen=True)
-class BrokenLink:
-    first: str
-    second: str
-
-
-def broken_links(state: ClusterState) -> tuple[BrokenLink, ...]:
+def broken_links(state: ClusterState) -> list[list[str]]:
     """Name the pairs of healthy voters that have no link, in at least one direction."""
     live = [voter for voter in quorum_view(state).voters if voter.live]
-    return tuple(
-        BrokenLink(*sorted((first.name, second.name)))
+    return [
+        sorted((first.name, second.name))
         for first, second in combinations(live, 2)
-        if _lack_link(first, second)
-    )
+        if second.name in first.cut or first.name in second.cut
+    ]
 
 
-def _lack_link(first: MemberView, second: MemberView) -> bool:
-    return second.name in first.cut or first.name in second.cut  # `cut`: the members it has no link with
+def unlinked_members(state: ClusterState) -> tuple[str, ...]:
+    return tuple(sorted({name for link in broken_links(state) for name in link}))
 
 
 def tolerates(state: ClusterState) -> int | None:
@@ -59,7 +51,7 @@ def tolerates(state: ClusterState) -> int | None:
 
 def describe(state: ClusterState) -> str:
     """Say which members have no link, and what that costs; empty if all are linked."""
-    pairs = ", ".join(f"{link.first} and {link.second}" for link in broken_links(state))
+    pairs = ", ".join(f"{first} and {second}" for first, second in broken_links(state))
     if not pairs:
         return ""
     spare = tolerates(state)

@@ -17,8 +17,7 @@ from ...values.codes import Coded
 from ...values.finding import Trait
 from ..backups.newer_records import newer_records
 from ..compare.revisions import observed_gap
-from .client_urls import doubts_client_urls, try_client_urls
-from .former_addresses import address_faults
+from .client_urls import address_faults, doubts_client_urls, try_client_urls
 from .write_trial import write_faults
 
 
@@ -48,11 +47,9 @@ def find_faults(session: Session, answers: dict[str, HealthAnswer]) -> HealthFau
                 session, state, answers, [fault.finding.node for fault in old_addresses]
             )
     no_writes = write_faults(session, state)  # members that serve reads, but take no writes
-    faults = {fault.node: fault.sentence for fault in no_writes}
-    if gap := comparing.result():  # the members stay at different revisions
-        # A member that skips entries has its own fault, which explains its gap.
-        skipping = {fault.node for fault in no_writes if fault.has(Trait.SKIPS_ENTRIES)}
-        faults |= {name: gap.finding.sentence for name in gap.minority if name not in skipping}
+    gap = comparing.result()  # set if the members stay at different revisions
+    faults = dict.fromkeys(gap.minority, gap.finding.sentence) if gap else {}
+    faults |= {fault.node: fault.sentence for fault in no_writes}
     all_serve = state.serving.keys() == state.hosts.keys()
     if state.has_quorum and (not all_serve or newer_records(session.cluster, state)):
         from .doubtful_data import newer_data_faults  # noqa: PLC0415 (a healthy cluster needs none of this)

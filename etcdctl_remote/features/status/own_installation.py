@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.summary import node_of_address
@@ -13,11 +14,10 @@ from ...engine.rollout.checks.member_list import misnamed_nodes
 from ...engine.session.session import Session
 from ...errors import NotOurs
 from ...observed.diagnosis.data_loss import never_deployed
-from ...observed.diagnosis.other_clusters import describe_cloned_host
 from ...observed.state import ClusterState
-from ...pki.generation import Generation, State
+from ...pki.generation import State
 from ...pki.rotation import unfinished_ca_notes
-from ...values.finding import ANY_MEMBER_FAULT, Finding, Layer, anywhere, in_layer
+from ...values.finding import ANY_MEMBER_FAULT, Finding, Layer, anywhere, consequences, in_layer
 from ...values.fix import by_hand, run, steps, when
 from ..deploy.former_backups import backups_note
 from ..deploy.past_destroys import destroyed_note
@@ -28,8 +28,10 @@ def installation_findings(session: Session, state: ClusterState) -> Iterator[Fin
     urgent = (*_other_owners(session, state), *_on_hosts(session, state), *_in_store(session, state))
     yield from in_layer(Layer.INSTALLATION, urgent)
     generation = session.with_usable_store().certs.readable()
-    warnings = (*_schedule(session, state), *_without_tls(session.cluster), *_outdated_folder(session))
-    yield from in_layer(Layer.WARNING, (*_rotation_reminders(generation), *warnings))
+    # Once the new CAs sign, there is no reminder, because the old ones may be kept on purpose.
+    if generation and generation.rotation and generation.rotation.state is State.TRUST_BOTH:
+        yield from in_layer(Layer.WARNING, unfinished_ca_notes(generation))
+    yield from in_layer(Layer.WARNING, (*_without_tls(session.cluster), *_outdated_folder(session)))
 
 
 def _other_owners(session: Session, state: ClusterState) -> Iterator[Finding]:
@@ -45,8 +47,7 @@ def _other_owners(session: Session, state: ClusterState) -> Iterator[Finding]:
 def _on_hosts(session: Session, state: ClusterState) -> Iterator[Finding]:
     yield from inventory_check.moved_elsewhere(session).values()
     for name, finding in misnamed_nodes(session.cluster, state).items():
-        if not describe_cloned_host(state, name):  # a cloned host gets other advice
-            yield finding.of(name)
+        yield replace(finding.of(name), yields_to=consequences([name], "cloned-host"))
     yield from (finding.of(name, ": ") for name, finding in unguarded_starts(state).items())
     for name in session.cluster.leaving if state.has_quorum else ():
         yield Finding("node-leaving", f"{name} has `remove: true`, and is not removed yet", run("deploy"))
@@ -85,13 +86,6 @@ def _outdated_folder(session: Session) -> Iterator[Finding]:
             yield Finding("inventory-outdated", str(revert))
 
 
-def _schedule(session: Session, state: ClusterState) -> Iterator[Finding]:
-    if any(host.has_backup_timer for host in state.hosts.values()):
-        from .schedule import schedule_faults  # noqa: PLC0415 (slow to load)
-
-        yield from schedule_faults(session, state)
-
-
 def _without_tls(cluster: ClusterSpec) -> Iterator[Finding]:
     """Warn of an adopted cluster's plain ports, and name the next step."""
     if cluster.tls.plain_peers:
@@ -107,13 +101,3 @@ def _without_tls(cluster: ClusterSpec) -> Iterator[Finding]:
         )
         problem = "clients can connect without TLS, so anything that reaches the client port can read and change the data"
         yield Finding("no-tls", problem, by_hand(f"{step} in the inventory").then(run("deploy")))
-
-
-def _rotation_reminders(generation: Generation | None) -> tuple[Finding, ...]:
-    """Remind the operator of a CA replacement in which the new CAs are trusted, but do not sign yet.
-
-    There is no reminder once the new CAs sign, because the old ones may be kept on purpose.
-    """
-    if generation and generation.rotation and generation.rotation.state is State.TRUST_BOTH:
-        return unfinished_ca_notes(generation)
-    return ()

@@ -12,9 +12,7 @@ from datetime import datetime, timedelta
 
 from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
-from ...engine.session.session import Session
 from ...errors import UsageError
-from ...observed.state import ClusterState
 from ...pki.authority import BACKDATE
 from ...pki.generation import Generation
 from ...plan.journal_entries import entries, journal_path, read_lines
@@ -37,22 +35,6 @@ class Protection:
     @property
     def backup_age(self) -> timedelta | None:
         return max(self.at - self.newest.taken_at, timedelta(0)) if self.newest else None
-
-
-def timers_backups(session: Session, state: ClusterState) -> list[KnownBackup]:
-    """List the backups that the hosts have taken on their own."""
-    hosts = {name: session.fleet.hosts[name] for name, host in state.hosts.items() if host.has_backup_timer}
-    if not hosts:
-        return []
-    from ..backups.stored.on_nodes import OnNode, read_node_schedule  # noqa: PLC0415 (slow to load)
-
-    answers = session.fleet.spread(hosts, lambda host: read_node_schedule(session.cluster, host))
-    return [
-        KnownBackup(backup.taken_at, drilled=False, host=name)
-        for name, on_node in answers.items()
-        if isinstance(on_node, OnNode)  # drops errors
-        for backup in on_node.backups
-    ]
 
 
 def judge_protection(

@@ -1,20 +1,24 @@
-"""The clients that a member turns away, by its log. Pure."""
+"""The clients that a member turns away, by its log. Only observes."""
 
 from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import pairwise
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine.session.session import Session
 from ...etcd.api.stream import PROBE_NAME
 from ...observed.connectivity.sockets import as_address
+from ...observed.state import ClusterState
 from ...values import untrusted
+from ...values.finding import Finding, Layer
 from ...values.fix import NO_FIX, Fix, run, see, steps
 from ...values.quantities import pluralize, seconds
 from .log_events import EventKind, Log, LogEvent
+from .stop_signals import TASK_DELAY, last_task
 
 RECENT = 30.0
 """A client counts as still trying for this many seconds after its last rejection, plus twice its longest pause."""
@@ -147,3 +151,38 @@ def group_by_client(all_rejections: Iterable[Rejection]) -> list[RejectedClient]
         groups[rejection.address or rejection.who, rejection.reason].append(rejection)
     clients = (RejectedClient(tuple(group)) for group in groups.values())
     return sorted((client for client in clients if client.count > 1), key=lambda client: -client.count)
+
+
+def rejected_clients(session: Session, state: ClusterState, logs: Mapping[str, Log]) -> list[Finding]:
+    return [
+        describe_rejected(client, state, client.fix)
+        for client in still_rejected(session, state, logs)[:SHOWN]
+    ]
+
+
+def still_rejected(session: Session, state: ClusterState, logs: Mapping[str, Log]) -> list[RejectedClient]:
+    """List the clients that are still rejected, the most frequent first.
+
+    Rejections up to `TASK_DELAY` after our last task are left out: that task may have caused or mended them. The hosts are
+    asked for the time of that task only if some client is still rejected.
+    """
+    logged = (entry for node, log in logs.items() for entry in rejections(session.cluster, node, log))
+    recurring = [entry for client in _still_trying(logged, state) for entry in client.rejections]
+    if not recurring:
+        return []
+    hosts = {entry.node: session.fleet.hosts[entry.node] for entry in recurring}
+    last_tasks, _ = session.fleet.ask(hosts, last_task, "read when a task last ran")
+    since_task = (entry for entry in recurring if entry.at > last_tasks.get(entry.node, 0.0) + TASK_DELAY)
+    return _still_trying(since_task, state)
+
+
+def _still_trying(rejected: Iterable[Rejection], state: ClusterState) -> list[RejectedClient]:
+    return [
+        client for client in group_by_client(rejected) if client.goes_on(state.hosts[client.last.node].clock)
+    ]
+
+
+def describe_rejected(client: RejectedClient, state: ClusterState, fix: Fix) -> Finding:
+    nodes = ", ".join(sorted({rejection.node for rejection in client.rejections}))
+    problem = f"{nodes} {client.describe(state.hosts[client.last.node].clock)}"
+    return Finding("client-rejected", problem, fix, layer=Layer.WARNING)

@@ -8,6 +8,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec, TlsSpec
+from ...engine.session.session import Session
 from ...errors import Problem
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.pem_files import parse_bundle
@@ -17,13 +18,13 @@ from ...pki.inspect import Leaf
 from ...pki.profiles import Kind
 from ...pki.reading import root_of
 from ...pki.reasons import is_due, needs_attention
-from ...values.finding import Finding
+from ...values.finding import Finding, consequences
 from ...values.fix import run
 
 Leaves = Mapping[Kind, Leaf]
 
 
-def used_leaves(on_node: NodeCertificates, tls: TlsSpec) -> Leaves:
+def _used_leaves(on_node: NodeCertificates, tls: TlsSpec) -> Leaves:
     """Return the certificates on a node's disk. Those of a port without TLS are unused."""
     kinds = (kind for kind in Kind if (tls.peers if kind is Kind.PEER else tls.clients) != "off")
     return {kind: leaf for kind in kinds for leaf in parse_bundle(on_node.pem(f"{kind.stem}.crt"))[:1]}
@@ -31,20 +32,21 @@ def used_leaves(on_node: NodeCertificates, tls: TlsSpec) -> Leaves:
 
 def days_left(on_node: NodeCertificates, tls: TlsSpec) -> int | None:
     """Return the days until the first certificate on the node's disk expires."""
-    expiries = [leaf.not_after for leaf in used_leaves(on_node, tls).values()]
+    expiries = [leaf.not_after for leaf in _used_leaves(on_node, tls).values()]
     expiries += [file.leaf.not_after for file in on_node.attached_files if file.leaf and file.is_used]
     return (min(expiries) - datetime.now(UTC)).days if expiries else None
 
 
 def advise_renewal(
-    cluster: ClusterSpec, generation: Generation | None, by_node: Mapping[str, Leaves], now: datetime
+    session: Session, on_disk: Mapping[str, NodeCertificates], now: datetime
 ) -> Iterator[Finding]:
     """Name the nodes and clients with a certificate that is due, or that ends with its CA soon."""
-    for node, leaves in by_node.items():
-        has_expired = any(leaf.not_after <= now for leaf in leaves.values())  # that has its own advice
-        if not has_expired and (advice := _advise(node, leaves, generation, now)):
-            yield replace(advice, nodes=(node,))
-    for client, leaf in _client_leaves(cluster, generation, now).items():
+    generation = session.certs.readable()
+    for node, on_node in on_disk.items():
+        leaves = _used_leaves(on_node, session.observer.running(node).tls)
+        if advice := _advise(node, leaves, generation, now):
+            yield replace(advice, nodes=(node,), yields_to=consequences([node], "certificate-expired"))
+    for client, leaf in _client_leaves(session.cluster, generation, now).items():
         if advice := _advise(f"client {client}", {Kind.CLIENT: leaf}, generation, now):
             yield advice
 

@@ -27,6 +27,8 @@ if TYPE_CHECKING:
     from .protection import Protection
 
 State = Literal["healthy", "degraded", "down", "unknown"]
+Links = Mapping[tuple[str, str], str]
+"""How far a new connection gets from each member to each other one; empty unless one fails."""
 
 
 def cluster_state(has_quorum: bool | None, alarms: Collection[str], *, all_healthy: bool) -> State:
@@ -62,8 +64,7 @@ class Status:
     """Whether members answer reads, but none of them answers a test write."""
     copies: CopyRanking | None = None
     """The copies of the data; looked for only if the data is in doubt."""
-    links: Mapping[tuple[str, str], str] = field(default_factory=dict)
-    """How far a new connection gets from each member to each other one; empty unless one fails."""
+    links: Links = field(default_factory=dict)
     not_starting: tuple[str, ...] = ()
     """The members whose last start has failed."""
     protection: Protection | None = None

@@ -2,36 +2,49 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 
+from ...desired.inventory.model import ClusterSpec
 from ...engine.session.session import Session
 from ...observed.state import ClusterState
 from ...values.finding import Finding
 from ...values.fix import run, when
+from ..backups.known import KnownBackup
 from ..backups.schedule import LATE_AFTER_INTERVALS, is_late, most_common_schedule
 from ..backups.schedule_part import mending_task
 from ..backups.stored.on_nodes import OnNode, read_node_schedule
 
 
-def schedule_faults(session: Session, state: ClusterState) -> Iterator[Finding]:
-    """Warn of serving members that take no backups. A member that does not serve needs its repair first."""
+def judge_schedule(session: Session, state: ClusterState) -> tuple[list[KnownBackup], list[Finding]]:
+    """List the backups that the hosts' timers have taken, and the schedule's faults. A host that fails is left out."""
     answers = session.fleet.spread(
         session.fleet.hosts, lambda host: read_node_schedule(session.cluster, host)
     )
-    on_nodes = {name: node for name, node in answers.items() if isinstance(node, OnNode)}  # drops errors
+    on_nodes = {name: node for name, node in answers.items() if isinstance(node, OnNode)}
+    backups = [
+        KnownBackup(backup.taken_at, drilled=False, host=name)
+        for name, host in state.hosts.items()
+        if host.has_backup_timer and name in on_nodes
+        for backup in on_nodes[name].backups
+    ]
+    return backups, list(_faults(session.cluster, state, on_nodes))
+
+
+def _faults(cluster: ClusterSpec, state: ClusterState, on_nodes: Mapping[str, OnNode]) -> Iterator[Finding]:
+    """Warn of serving members that take no backups. A member that does not serve needs its repair first."""
     serving = [
         on_nodes[name] for name, host in state.hosts.items() if name in on_nodes and host.health.serves_reads
     ]
     if unscheduled := [node.node for node in serving if not (node.schedule and node.timer_is_on)]:
         message = f"the backup schedule does not run on {', '.join(unscheduled)}"
-        yield Finding("schedule-incomplete", message, run(mending_task(session.cluster)))
+        yield Finding("schedule-incomplete", message, run(mending_task(cluster)))
     failed = [node for node in serving if node.failed]
     for node in failed:
         message = f"{node.node}: its last scheduled backup failed ({node.last_line or node.result})"
         yield Finding("schedule-failed", message, when("once the cause is gone", run("backup.schedule")))
     schedule = most_common_schedule(on_nodes)
-    all_answered = len(on_nodes) == len(session.cluster.nodes)
+    all_answered = len(on_nodes) == len(cluster.nodes)
     should_have_backup = serving and all_answered and not failed  # else the lack is explained, or unproven
     if schedule and should_have_backup and is_late(on_nodes, schedule, datetime.now(UTC)):
         message = f"no node has a scheduled backup from the last {LATE_AFTER_INTERVALS} intervals"

@@ -35,13 +35,16 @@ def _forbids_start(finding: Finding) -> bool:
 
 
 def _without_weaker(findings: Sequence[Finding]) -> list[Finding]:
-    found = {(node, finding.code) for finding in findings for node in finding.nodes}
+    found = {(node, finding.code) for finding in findings for node in (ANY_NODE, *finding.nodes)}
     return [finding for finding in findings if found.isdisjoint(finding.yields_to)]
 
 
 def _without_consequences(findings: Sequence[Finding]) -> Iterator[Finding]:
     # Behind a bad certificate, members may keep a quorum over their open connections, and only fail to answer us.
-    is_outage_proven = any(finding.layer is Layer.CONNECTION and finding.explains for finding in findings)
+    is_outage_proven = any(
+        finding.layer is Layer.CONNECTION and (ANY_NODE, EXPLAINED_OUTAGE.code) in finding.explains
+        for finding in findings
+    )
     for finding in findings:
         if finding.layer is Layer.DATA or not _is_explained(finding, findings):
             yield finding

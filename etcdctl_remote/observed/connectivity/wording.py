@@ -65,12 +65,12 @@ def _closed_ports(evidence: ConnectionEvidence) -> Finding:
     return Finding("client-port-closed", problem, by_hand(f"open port {port} for their addresses too"))
 
 
-def without_cause(evidence: ConnectionEvidence, nodes: Collection[str], verb: str = "found") -> Finding:
-    """Say that no cause was found, what was tested, and what was not. `verb` completes "no cause was …"."""
+def without_cause(evidence: ConnectionEvidence, nodes: Collection[str]) -> Finding:
+    """Say that no cause was found, what was tested, and what was not."""
     details = [f"Tested: {_describe_tested(evidence)}"]
     if gaps := list(_describe_untested(evidence)):
         details.append(f"Not tested: {'; '.join(gaps)}")
-    problem = f"no cause was {verb} for {join_words(nodes)}"
+    problem = f"no certain cause was found for {join_words(nodes)}"
     return Finding("no-cause-found", problem, details=tuple(details), nodes=tuple(nodes), layer=Layer.WARNING)
 
 

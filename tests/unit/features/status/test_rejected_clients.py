@@ -13,7 +13,7 @@ import pytest
 from etcdctl_remote.features.diagnose.evidence import Evidence, MemberEvidence
 from etcdctl_remote.features.diagnose.rules import causes
 from etcdctl_remote.features.status.log_events import EventKind, Log, LogEvent
-from etcdctl_remote.features.status.rejected_clients import rejected_clients
+from etcdctl_remote.features.status.rejections import rejected_clients
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.values.quantities import seconds
 from tests.simulation.fake_hosts import cluster_spec, command_result, fake_session
