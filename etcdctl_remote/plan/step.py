@@ -63,11 +63,6 @@ class Step(Protocol):
         """What it does to which member; it then runs only behind the gate. Where this is None, a comment says why."""
         ...
 
-    @property
-    def diff(self) -> str:
-        """What `--diff` shows: a unified diff of files, or a list (`ShowsList`). It is never written to the journal."""
-        ...
-
     def __str__(self) -> str:
         """Describe the step as a present-tense verb phrase: "restart etcd"."""
         ...

@@ -7,7 +7,13 @@ class OnAnyMember:
     """Concerns the whole cluster. Its host is whichever member can do it by then."""
 
 
-class ShowsList:
+class ShowsDiff:
+    """Has a text for `--diff`: a unified diff of files. It is never written to the journal."""
+
+    diff: str
+
+
+class ShowsList(ShowsDiff):
     """Its `diff` is a plain list, of keys or of a command's lines."""
 
 
@@ -29,3 +35,7 @@ class TakesOverMember(InstallsOurUnit, StartsOurUnit):
 
 class GivesUpHost:
     """Ends our care of its host, whose member is another tool's again."""
+
+
+def diff_of(step: object) -> str:
+    return step.diff if isinstance(step, ShowsDiff) else ""

@@ -29,10 +29,6 @@ class SimulatedStep:
     def host(self) -> str:
         return self.step.host
 
-    @property
-    def diff(self) -> str:
-        return self.step.diff
-
     def __str__(self) -> str:
         return str(self.step)
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from ...plan.step import Step
 from ...plan.steps.node import InstallUnit
+from ...plan.traits import diff_of
 
 # A changed line of the unit, such as `+  --flag=value \` or `-Key=value`. The groups are the sign, the name and the value.
 _SETTING = re.compile(r'([+-]) *"?(?:--)?([A-Za-z][\w-]*)=(.*?)"?(?: \\)?')
@@ -28,7 +29,7 @@ def changed_lines(diff: str) -> list[str]:
 
 def step_in_words(step: Step) -> Iterator[str]:
     """Name the settings that a step changes, and what else makes its member restart."""
-    return in_words(step.diff, step.loads if isinstance(step, InstallUnit) else ())
+    return in_words(diff_of(step), step.loads if isinstance(step, InstallUnit) else ())
 
 
 def in_words(diff: str, loads: Sequence[str] = ()) -> Iterator[str]:

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from ...plan.permit import dangers, risks
 from ...plan.step import Plan, Stage, Step
-from ...plan.traits import ShowsList
+from ...plan.traits import ShowsDiff, ShowsList, diff_of
 from ...values.codes import code_of
 from ...values.dangers import Purpose, allow_flags, circumstances
 from ...values.quantities import pluralize
@@ -127,6 +127,8 @@ class PlanView:
         """Return the counts of changed lines that stand beside a step, and the text that stands below it."""
         if isinstance(step, ShowsList):
             return "", step.diff if self.diffs else _first_lines(step.diff.splitlines())
+        if not isinstance(step, ShowsDiff):
+            return "", ""
         size = count_changes(step.diff)
         if self.diffs:
             return size, step.diff
@@ -188,7 +190,7 @@ def document(plan: Plan) -> dict[str, object]:
     stages = [
         {
             "title": stage.title,
-            "steps": [{"host": step.host, "step": str(step), "diff": step.diff} for step in stage.steps],
+            "steps": [{"host": step.host, "step": str(step), "diff": diff_of(step)} for step in stage.steps],
         }
         for stage in plan.stages
         if stage.steps
@@ -244,4 +246,4 @@ def _lines(stage: Stage) -> Iterator[str]:
         if isinstance(step, ShowsList):
             yield step.diff
         else:
-            yield from list(step_in_words(step)) or changed_lines(step.diff)
+            yield from list(step_in_words(step)) or changed_lines(diff_of(step))

@@ -25,7 +25,6 @@ class BeginRecord:
     unit: str
     obsolete: tuple[str, ...]  # the files that only the old unit needs
     programs: tuple[str, ...]
-    diff: str = ""
 
     disturbs = None  # copies into a directory of its own
 
@@ -42,7 +41,6 @@ class SecureReleases:
     """Make root the owner of the releases' directory, because root will run the programs in it."""
 
     host: str
-    diff: str = ""
 
     disturbs = None  # the running etcd writes nothing there
 
@@ -61,7 +59,6 @@ class LinkLog:
 
     host: str
     wal: str  # DIR: the old unit's `wal-dir`
-    diff: str = ""
 
     disturbs = None  # etcd ignores the link
 
@@ -82,7 +79,6 @@ class CopyRelease:
     pid: int
     etcdctl: str
     etcdutl: str
-    diff: str = ""
 
     disturbs = None  # into a directory of its own
 
@@ -105,7 +101,6 @@ class TakeOver(TakesOverMember):
 
     host: str
     unit: str  # the old unit's name
-    diff: str = ""
 
     @property
     def disturbs(self) -> Intent:
@@ -125,7 +120,6 @@ class ReplaceOldUnit:
 
     host: str
     unit: str
-    diff: str = ""
 
     disturbs = None  # planned only after the stop of the host's member
 
@@ -145,7 +139,6 @@ class RetireUnit:
     unit: str
     files: tuple[str, ...]
     stamp: str  # the time, as the suffix of the new names
-    diff: str = ""
 
     disturbs = None  # its etcd is stopped, and no member of ours
 
@@ -165,7 +158,6 @@ class GiveBack:
 
     host: str
     unit: str
-    diff: str = ""
 
     @property
     def disturbs(self) -> Intent:
@@ -185,7 +177,6 @@ class RestorePrograms:
 
     host: str
     programs: tuple[str, ...]
-    diff: str = ""
 
     disturbs = None  # a running process keeps its old program
 
@@ -203,7 +194,6 @@ class EndRecord(GivesUpHost):
 
     host: str
     wal: str
-    diff: str = ""
 
     disturbs = None  # planned after all members are given back
 

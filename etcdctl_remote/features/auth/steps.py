@@ -27,7 +27,6 @@ class ChangeAuth(OnAnyMember):
     title: str
     requests: tuple[Request, ...]
     connect: Callable[[], MemberApi] = field(repr=False, compare=False)
-    diff: str = ""
 
     disturbs = None  # changes users and roles, which no member needs
 

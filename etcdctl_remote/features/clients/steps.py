@@ -48,7 +48,6 @@ class WriteFolder:
     folder: Path
     files: ClientFiles = field(repr=False)
     links: tuple[str, ...]
-    diff: str = ""
 
     disturbs = None  # is about a client
 
@@ -92,7 +91,6 @@ class RemoveFolder:
     host: str
     title: str
     folder: Path
-    diff: str = ""
 
     disturbs = None  # is about a client
 
@@ -115,7 +113,6 @@ class Reload:
     client: ClientSpec = field(repr=False)
     files: str
     """The name of the set of files that the client uses afterwards."""
-    diff: str = ""
 
     disturbs = None  # is about a client
 

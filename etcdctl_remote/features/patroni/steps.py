@@ -38,7 +38,6 @@ class EditSnapshot:
     tool: str  # etcdutl, or etcdctl for 3.4
     login: Login | None = None
     """An etcd user and password to put into the snapshot, with the role root."""
-    diff: str = ""
 
     disturbs = None  # starts a temporary etcd, in its own directory and on sockets there
 

@@ -16,7 +16,6 @@ class ShareStore:
     host: str
     recipient: str
     share: Callable[[], object] = field(repr=False, compare=False)
-    diff: str = ""
 
     disturbs = None  # is about the certificate store
 

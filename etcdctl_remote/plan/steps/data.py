@@ -35,7 +35,6 @@ class MoveAside:
     within: bool = False
     """Whether it is a link or holds other files, so etcd's files move into `ASIDE`. For the title: the script decides."""
     holds: Holds = "member"
-    diff: str = ""
 
     disturbs = None  # planned only after the stop of the host's member
 
@@ -64,7 +63,6 @@ class DeleteData:
     title: str
     path: str
     holds: Holds = "member"
-    diff: str = ""
 
     disturbs = None  # planned only after the stop of the host's member
 
@@ -82,7 +80,6 @@ class MoveBack:
     host: str
     path: str
     stamp: str
-    diff: str = ""
 
     disturbs = None  # checks that no etcd runs
 
@@ -100,7 +97,6 @@ class SetAside:
     host: str
     data: str
     wal: str = ""
-    diff: str = ""
 
     disturbs = None  # checks that no etcd has the data open
 

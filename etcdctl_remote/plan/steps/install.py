@@ -46,7 +46,6 @@ class InstallRelease:
     archive: Path
     sha256: str
     origin: Origin | None = None
-    diff: str = ""
     releases: str = Layout.RELEASES
 
     disturbs = None  # into a directory of its own
@@ -124,7 +123,6 @@ class UnpackPackage:
     host: str
     version: str
     build: str  # the version of the distribution's package
-    diff: str = ""
 
     disturbs = None  # a running process keeps its old program
 

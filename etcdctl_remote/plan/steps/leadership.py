@@ -29,7 +29,6 @@ class MoveLeader:
     client: Client
     stops: bool = True
     """Whether this member stops next. Then etcd transfers leadership even if we may not ask for it."""
-    diff: str = ""
 
     @property
     def disturbs(self) -> Intent:

@@ -32,7 +32,6 @@ class AddLearner:
     target: str
     peer_urls: tuple[str, ...]
     client: Client
-    diff: str = ""
 
     disturbs = None  # a learner has no vote
 
@@ -78,7 +77,6 @@ class JoinAsLearner:
     """The etcdctl call by which this host reaches the voters, up to the sub-command."""
     listed: bool = False
     """Whether it is already in the member list, perhaps as a voter."""
-    diff: str = ""
 
     disturbs = None  # a learner has no vote, so the quorum stays what it was
 
@@ -118,7 +116,6 @@ class PromoteMember:
     target: str  # the node of the learner
     peer_url: str
     client: Client
-    diff: str = ""
 
     @property
     def disturbs(self) -> Intent:
@@ -155,7 +152,6 @@ class RemoveMember:
     target: str  # the node of the member, or its id in hex
     member_id: int
     client: Client
-    diff: str = ""
 
     @property
     def disturbs(self) -> Intent:
@@ -192,7 +188,6 @@ class MoveMember:
     member_id: int
     peer_url: str
     etcdctl: tuple[str, ...]
-    diff: str = ""
 
     @property
     def disturbs(self) -> Intent:

@@ -56,7 +56,6 @@ class TryNextStart:
     """The content of `config_file`, with one setting a line."""
     reloads: bool = False
     """Whether systemd will load the unit's edited files before the member starts."""
-    diff: str = ""
 
     disturbs = None  # in a unit, a directory and a network of its own
 

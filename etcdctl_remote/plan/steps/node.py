@@ -18,7 +18,7 @@ from ...remote.host import Command, Host
 from ...remote.runners import OUR_UNIT, Stoppable
 from ..quorum_gate import Act, Intent
 from ..step import Progress
-from ..traits import InstallsOurUnit, StartsOurUnit
+from ..traits import InstallsOurUnit, ShowsDiff, StartsOurUnit
 
 if TYPE_CHECKING:
     from ...pki.authority import Credential
@@ -35,7 +35,6 @@ class CreateUser:
     host: str
     user: str
     home: str
-    diff: str = ""
 
     disturbs = None  # creates a system user before etcd is installed
 
@@ -47,7 +46,7 @@ class CreateUser:
 
 
 @dataclass(frozen=True)
-class WriteFiles:
+class WriteFiles(ShowsDiff):
     """Create directories, write files and switch links, each atomically, in one round trip."""
 
     host: str
@@ -67,7 +66,7 @@ class WriteFiles:
 
 
 @dataclass(frozen=True)
-class InstallUnit(InstallsOurUnit):
+class InstallUnit(InstallsOurUnit, ShowsDiff):
     """Lint the rendered unit on its host, write it, and have systemd read it."""
 
     host: str
@@ -103,7 +102,6 @@ class LoadUnit(InstallsOurUnit):
     """Have systemd load the unit and enable it at boot. An interrupted run may have left that undone."""
 
     host: str
-    diff: str = ""
 
     disturbs = None  # systemd reads the unit, but restarts nothing
 
@@ -119,7 +117,6 @@ class StartEtcd(StartsOurUnit):
     """Start etcd without waiting: etcd is ready only once there is a quorum."""
 
     host: str
-    diff: str = ""
     after: tuple[str, ...] = ()
     """Peer URLs of members that start before it, each of which gets a `HEAD_START`.
 
@@ -157,7 +154,6 @@ class RestartEtcd(StartsOurUnit):
     """Restart etcd without waiting for readiness. The stage's gate must be a `Permit`."""
 
     host: str
-    diff: str = ""
 
     @property
     def disturbs(self) -> Intent:
@@ -215,7 +211,6 @@ class StopEtcd:
     """Stop etcd and keep it enabled. The stage's gate must be a `Permit`."""
 
     host: str
-    diff: str = ""
     after: tuple[str, ...] = ()
     """Peer URLs of members that stop first. The step waits at most `HEAD_START` seconds until they no longer respond."""
     replaced: bool = False
@@ -249,7 +244,6 @@ class Remove:
     """Directories that are removed too, if they are empty then."""
     certificates: str = ""
     """The directory with one subdirectory for each set of certificates. Only those subdirectories are removed."""
-    diff: str = ""
 
     disturbs = None  # planned only after the stop of the member that uses the files
 
@@ -266,7 +260,6 @@ class ForgetUnit:
     """Disable and remove the unit; an operator's drop-ins stay where they are."""
 
     host: str
-    diff: str = ""
 
     disturbs = None  # a running process does not need its unit file
 

@@ -55,7 +55,6 @@ class PrepareData:
     wal: str
     words: tuple[str, ...]
     """etcd's restore tool and its flags, without those for directories. They may include our own flag `RAISE`."""
-    diff: str = ""
 
     disturbs = None  # beside the data, which nobody touches
 
@@ -125,7 +124,6 @@ class SwapData:
     places: Places
     mark: str = ""
     """The content of the restored member's identity file."""
-    diff: str = ""
 
     disturbs = None  # checks that no etcd has the data open
 
@@ -145,7 +143,6 @@ class PutBack:
 
     host: str
     places: Places
-    diff: str = ""
 
     disturbs = None  # checks that no etcd has the data open
 

@@ -17,7 +17,6 @@ class ForgetTimer:
     host: str
     files: tuple[str, ...]
     folder: str
-    diff: str = ""
 
     disturbs = None  # ends only the backup timer's service
 

@@ -107,7 +107,6 @@ class TrialStart:
     """Whether no etcd runs on the host."""
     adopting: bool = False
     """Whether etcd.service and its drop-ins are still another installation's."""
-    diff: str = ""
 
     disturbs = None  # in a unit, a directory and on ports of its own
 

@@ -28,7 +28,6 @@ class FunctionStep:
     host: str
     title: str
     work: Work = do_nothing
-    diff: str = ""
     said: str | None = None  # the remark that the step returns
 
     disturbs = None

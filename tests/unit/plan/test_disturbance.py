@@ -13,6 +13,7 @@ import pkgutil
 import re
 from collections.abc import Iterator
 from dataclasses import MISSING, fields, is_dataclass
+from inspect import signature
 from pathlib import Path
 from typing import Any
 
@@ -62,7 +63,7 @@ def step_classes() -> dict[str, type[Any]]:
     for module in pkgutil.walk_packages(etcdctl_remote.__path__, "etcdctl_remote."):
         for name, kind in vars(importlib.import_module(module.name)).items():
             names = {f.name for f in fields(kind)} if isinstance(kind, type) and is_dataclass(kind) else set()
-            if {"host", "diff"} <= names and hasattr(kind, "run"):
+            if "host" in names and hasattr(kind, "run") and "progress" in signature(kind.run).parameters:
                 classes[name] = kind
     return classes
 

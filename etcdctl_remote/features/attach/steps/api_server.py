@@ -21,7 +21,6 @@ class StopApiServer:
     """Stop the API server's static pod, and wait until the process has ended."""
 
     host: str
-    diff: str = ""
 
     disturbs = None  # is about a client
 
@@ -39,7 +38,6 @@ class StartApiServer:
     """Put the API server's manifest back, and wait for the process."""
 
     host: str
-    diff: str = ""
 
     disturbs = None  # is about a client
 

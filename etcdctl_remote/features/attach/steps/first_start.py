@@ -29,7 +29,6 @@ class ReceiveData:
     data: str
     words: tuple[str, ...]
     """etcd, and the flags that say who the member is and how it reaches its peers."""
-    diff: str = ""
 
     disturbs = None  # runs a learner, beside the data
 

@@ -43,7 +43,6 @@ class SnapshotFromData(OnAnyMember):
     last: str  # the name of the log's last file
     tail: Tail  # where the log ends, and the records that mark all of it as committed
     into: Path
-    diff: str = ""
     copy: str = f"{PREPARED}.new"
     """Where the copy is made, below the data directory."""
 

@@ -10,6 +10,7 @@ from ....desired.host.schedule import SERVICE, TIMER
 from ....desired.host.spec import FileSpec
 from ....plan.step import Progress
 from ....plan.steps.node import write_units
+from ....plan.traits import ShowsDiff
 from ....remote import units
 from ....remote.host import Command, Host
 from ....values import untrusted
@@ -19,7 +20,7 @@ MAX_RUN_SECONDS = 7300.0
 
 
 @dataclass(frozen=True)
-class InstallTimer:
+class InstallTimer(ShowsDiff):
     """Lint a service and its timer on their host, write both, and start the timer."""
 
     host: str
@@ -43,7 +44,6 @@ class TakeBackup:
     """
 
     host: str
-    diff: str = ""
 
     disturbs = None  # only reads, at a low priority
 

@@ -31,7 +31,6 @@ class CheckV2Store:
     etcdutl: str
     data: str
     wal: str = ""
-    diff: str = ""
 
     disturbs = None  # reads
 
@@ -60,7 +59,6 @@ class EnableDowngrade(OnAnyMember):
     line: str  # the minor version, such as 3.5
     etcdctl: tuple[str, ...]
     title: str = ""
-    diff: str = ""
 
     disturbs = None  # tells etcd which version to accept; no member restarts
 
@@ -79,7 +77,6 @@ class CancelDowngrade(OnAnyMember):
     host: str
     etcdctl: tuple[str, ...]
     title: str = ""
-    diff: str = ""
 
     disturbs = None  # tells etcd which version to accept; no member restarts
 
@@ -101,7 +98,6 @@ class RewriteMembers(OnAnyMember):
 
     host: str
     etcdctl: tuple[str, ...]
-    diff: str = ""
 
     disturbs = None  # says what every member knows already
 
@@ -124,7 +120,6 @@ class AddEntries(OnAnyMember):
     host: str
     count: int
     etcdctl: tuple[str, ...]
-    diff: str = ""
 
     disturbs = None  # changes no key
 
@@ -143,7 +138,6 @@ class AwaitSnapshot:
     host: str
     data: str
     beyond: int
-    diff: str = ""
 
     disturbs = None  # reads
 

@@ -25,7 +25,6 @@ class RemoveV2Keys:
     save: Callable[[Iterable[V2Key]], None] = field(repr=False)
     api: V2Api
     keys: tuple[V2Key, ...] = field(default=(), repr=False)
-    diff: str = ""
 
     disturbs = None  # removes keys, as a client would
 

@@ -34,7 +34,6 @@ class StopForReboot:
     """Stop etcd as the first half of a restart. If this task ends early, the host starts etcd again by itself."""
 
     host: str
-    diff: str = ""
 
     @property
     def disturbs(self) -> Intent:
@@ -90,7 +89,6 @@ class Reboot(RebootsHost):
     lock_again: Callable[[str], None] = field(repr=False, compare=False)
     needed: Callable[[], bool] | None = field(default=None, repr=False, compare=False)
     """Asks whether the host needs a reboot. It must cache the answer: if asking outlasts the gate, the step runs again."""
-    diff: str = ""
 
     @property
     def disturbs(self) -> Intent:

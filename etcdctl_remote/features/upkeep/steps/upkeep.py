@@ -31,7 +31,6 @@ class RemoveCopies:
     host: str
     data: str
     left: int  # the size of those copies, in bytes
-    diff: str = ""
 
     disturbs = None  # of files that no process has open
 
@@ -59,7 +58,6 @@ class Defragment:
     """Seconds for which the member may be unavailable."""
     sync: bool = False
     """Whether the step must sync the directory, because this etcd renames the new file into place without doing so."""
-    diff: str = ""
 
     @property
     def disturbs(self) -> Intent:
@@ -93,7 +91,6 @@ class Compact:
     host: str
     client: Client
     revision: int
-    diff: str = ""
 
     disturbs = None  # history only; members serve meanwhile
 
@@ -112,7 +109,6 @@ class DisarmAlarms(OnAnyMember):
     client: Client
     agreed: bool = False
     """Whether the members were seen to hold the same data. If not, a CORRUPT alarm is never disarmed."""
-    diff: str = ""
 
     disturbs = None  # lets writes in again
 
@@ -147,7 +143,6 @@ class RaiseCorruptAlarm:
     target: str
     member_id: int
     connect: Callable[[], MemberApi]
-    diff: str = ""
 
     disturbs = None  # there is an alarm already
 
@@ -172,7 +167,6 @@ class ProveWrites(OnAnyMember):
 
     host: str
     client: Client
-    diff: str = ""
 
     disturbs = None  # writes nothing
 

@@ -13,6 +13,7 @@ from etcdctl_remote.console.terminal.style import Paint, ansi, plain
 from etcdctl_remote.plan.permit import Permit
 from etcdctl_remote.plan.quorum_gate import Act, Intent, Risk
 from etcdctl_remote.plan.step import Note, Plan, Progress, Stage
+from etcdctl_remote.plan.traits import ShowsDiff
 from etcdctl_remote.remote.host import Host
 
 NEW_FILE_DIFF = (
@@ -23,7 +24,7 @@ CHANGED_FILE_DIFF = "--- /u\n+++ /u\n@@ -3,2 +3,2 @@\n same\n---old-flag\n+--new
 
 
 @dataclass(frozen=True)
-class FakeStep:
+class FakeStep(ShowsDiff):
     """A step that is only shown."""
 
     host: str

@@ -39,6 +39,7 @@ from etcdctl_remote.pki.keyring import Keyring
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.timer import ForgetTimer
+from etcdctl_remote.plan.traits import diff_of
 from etcdctl_remote.values.secret import Secret
 from tests.simulation.builders import blank_world, deployed_world, desired_cluster
 from tests.simulation.cluster import ClusterWorld, Crash, run
@@ -229,7 +230,7 @@ def test_a_timer_that_was_switched_off_is_started(tmp_path: Path) -> None:
     reports = {**observed.reports, "n2": replace(observed.reports["n2"], timer_is_on=False)}
     changes = plan(desired.cluster, replace(observed, reports=reports), ScheduleSpec())
     # One step on n2, which changes no file.
-    assert [(step.host, step.diff) for stage in changes.stages for step in stage.steps] == [("n2", "")]
+    assert [(step.host, diff_of(step)) for stage in changes.stages for step in stage.steps] == [("n2", "")]
 
 
 def test_no_backup_for_two_intervals_is_late(tmp_path: Path) -> None:
