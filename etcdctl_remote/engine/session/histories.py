@@ -42,40 +42,33 @@ class Expulsion:
         )
 
 
-@dataclass(frozen=True)
-class HistoryDoubt:
-    """Why the members that answer may not be the cluster."""
-
-    finding: Finding
-    several_answer: bool
-    """Whether more than one history answers. Otherwise only the older one does."""
-    expulsion: Expulsion | None = None
-
-
-def find_doubt(cluster: ClusterSpec, records: Records, state: ClusterState) -> HistoryDoubt | None:
-    """Find two histories that answer, or one that a run has ended. A stranger's etcd beside ours is neither."""
+def find_doubt(cluster: ClusterSpec, records: Records, state: ClusterState) -> Finding | None:
+    """Find two histories that answer, or one that a run has ended. The finding's nodes are those that this run left out."""
     if not has_store(cluster):  # its hosts have no markers and no records; its inventory has the cluster's id
         return None
     answering = [name for name, host in state.hosts.items() if host.cluster_id or host.denied]
-    expulsion = find_expulsion(records, state, answering)
-    several_answer = len(state.cluster_ids) > 1 and len(own_cluster_ids(state, len(cluster.nodes))) != 1
-    if expulsion:
-        return _doubt_of_expelled(cluster, expulsion, several_answer=several_answer)
-    if several_answer:
+    if expulsion := find_expulsion(records, state, answering):
+        return _doubt_of_expelled(cluster, state, expulsion)
+    if several_answer(cluster, state):
         fix = see("status").which("shows how to tell which one is in use, and how to end the other")
-        return HistoryDoubt(Finding(CODE, several_clusters(state), fix), several_answer=True)
+        return Finding(CODE, several_clusters(state), fix)
     return None
 
 
-def _doubt_of_expelled(cluster: ClusterSpec, expulsion: Expulsion, *, several_answer: bool) -> HistoryDoubt:
+def several_answer(cluster: ClusterSpec, state: ClusterState) -> bool:
+    """Whether more than one history answers. A stranger's etcd beside ours is none."""
+    return len(state.cluster_ids) > 1 and len(own_cluster_ids(state, len(cluster.nodes))) != 1
+
+
+def _doubt_of_expelled(cluster: ClusterSpec, state: ClusterState, expulsion: Expulsion) -> Finding:
     disable = on_host(join_words(expulsion.nodes), "sudo systemctl disable --now etcd")
     fix = steps(disable.which("keeps the data"), when("if this inventory is older than that change", FETCH))
     seen = f"two histories of {cluster.name} answer: {expulsion}"
-    if not several_answer:
+    if not several_answer(cluster, state):
         seen = f"an old history of {cluster.name} answers: {expulsion}"
         give_up = run("replace-node", name=expulsion.successor).remark("to give up the new one")
         fix = steps(fix, when("only if the old history is the one in use", give_up))
-    return HistoryDoubt(Finding(CODE, seen, fix), several_answer, expulsion)
+    return Finding(CODE, seen, fix, nodes=expulsion.nodes)
 
 
 def find_expulsion(records: Records, state: ClusterState, among: Collection[str]) -> Expulsion | None:

@@ -129,10 +129,9 @@ def backup(
     is_compared = earlier_backups and not request.accept
     lost_keys = describe_fewer_keys(earlier_backups[-1], saved.manifest) if is_compared else ""
     _record_stored(session, saved, lost_keys)
-    objections = (history.problem,) if history.objection else _disagreement(manifest)
     return replace(
         saved,
-        problems=(*objections, *problems, *pki_problems, *saved.problems),
+        problems=(*_disagreement(manifest, history.doubt), *problems, *pki_problems, *saved.problems),
         warnings=(*_fewer_keys(lost_keys), *_v2_keys(cluster, state)),
     )
 
@@ -418,12 +417,14 @@ def _manifest(session: Session, downloaded: DownloadedSnapshot, taken_at: dateti
     )
 
 
-def _disagreement(manifest: Manifest) -> Iterator[Finding]:
+def _disagreement(manifest: Manifest, other_history: Finding | None) -> Iterator[Finding]:
     """Say why the backup does not count, or which member differs from it."""
     repair = run("compare").which("shows the keys that differ, and the command that repairs them")
     objection = manifest.agreement.objection if manifest.agreement else ""
     not_counted = f"the snapshot does not count as a backup, and is restored only by its name; {objection}"
     match manifest.agreement:
+        case _ if other_history:
+            yield replace(other_history, problem=not_counted)
         case Agreement(Confirmation.UNCONFIRMED):
             yield Finding(
                 "backup-unconfirmed", not_counted, see("status").which("shows what brings the quorum back")

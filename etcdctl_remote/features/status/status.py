@@ -186,8 +186,8 @@ def _about_cluster(session: Session, facts: _Facts, on_members: Sequence[Finding
     state = facts.state
     on_auth = list(auth_faults(session, facts.read.auth_is_on.result())) if state.has_quorum else []
     history = find_doubt(session.cluster, session.records, state)
-    if history and history.expulsion:  # the advice on members would take those that answer for the cluster
-        yield replace(history.finding, layer=Layer.DATA)
+    if history and history.nodes:  # the advice on members would take those that answer for the cluster
+        yield replace(history, layer=Layer.DATA)
     else:
         yield from _about_members(session, facts, (*on_members, *on_auth))
     yield from _about_data(session.cluster, facts)

@@ -6,7 +6,7 @@ It judges what the task has observed anyway, so it asks no host.
 from __future__ import annotations
 
 from ...engine.change import Part
-from ...engine.session.histories import CODE, FETCH, HistoryDoubt, find_doubt, find_expulsion
+from ...engine.session.histories import CODE, FETCH, find_doubt, find_expulsion, several_answer
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
 from ...errors import Refused, mark_unchanged
@@ -16,6 +16,7 @@ from ...plan.steps.restore import SwapData
 from ...plan.unsafe_starts import hosts_to_start
 from ...values.codes import Coded
 from ...values.dangers import Circumstance, Danger
+from ...values.finding import Finding
 
 
 class HistoryPart(Part):
@@ -29,14 +30,14 @@ class HistoryPart(Part):
     def forecast(self, plan: Plan) -> Plan:
         self._refuse_reviving(plan)
         doubt = self.doubt()
-        if doubt and doubt.several_answer:
-            raise refusal(doubt)
+        if doubt and several_answer(self._session.cluster, self._session.observer.last_seen):
+            raise mark_unchanged(Refused.of(doubt))
         if doubt and plan:
-            danger = f"{doubt.finding.problem}. This plan goes on with the old history, which lacks all later writes"
+            danger = f"{doubt.problem}. This plan goes on with the old history, which lacks all later writes"
             return Plan("").with_dangers([Danger(Circumstance.GIVES_UP_WRITES, danger)])
         return Plan("")
 
-    def doubt(self) -> HistoryDoubt | None:
+    def doubt(self) -> Finding | None:
         """Return the doubt. A task that only stops or starts members, or replaces the data of all, has none."""
         session = self._session
         if self._is_rebuild or self._policy.during_restore:
@@ -54,7 +55,3 @@ class HistoryPart(Part):
             message = f"{expulsion}. A start would bring a second {self._session.cluster.name} to life"
             fix = f"{FETCH}, or run `replace-node --name {expulsion.nodes[0]}` to add it as a new member"
             raise mark_unchanged(Refused(Coded(CODE, message), fix))
-
-
-def refusal(doubt: HistoryDoubt) -> Refused:
-    return mark_unchanged(Refused.of(doubt.finding))

@@ -16,7 +16,7 @@ from ...engine.session.consent import Consent
 from ...engine.session.session import Session
 from ...engine.session.task_policy import ClientUpdate, TaskPolicy
 from ...engine.session.user_interface import UserInterface
-from ...errors import Refused, UsageError
+from ...errors import Refused, UsageError, mark_unchanged
 from ...features.auth import node_users
 from ...features.backups.schedule_part import SchedulePart
 from ...features.clients.endpoint_change import EndpointChange
@@ -28,7 +28,7 @@ from ...features.patroni.part import PatroniPart
 from ...features.recovery.ending import ClosingPart, ClusterIdPart, VerificationPart
 from ...features.recovery.newer_data_part import NewerDataPart
 from ...features.team import inventory_check
-from ...features.team.history_part import HistoryPart, refusal
+from ...features.team.history_part import HistoryPart
 from ...features.team.outdated_folder import advise_catching_up
 from ...features.team.warnings_part import WarningsPart
 from ...plan.step import Plan
@@ -117,8 +117,8 @@ def _run(
         with inventory_check.correct_advice(session, reverts):
             return change.run_in_order(operation)
     except (Refused, UsageError) as own_refusal:  # its advice takes the members that answer for the cluster
-        if not change.asked and (doubt := history.doubt()) and doubt.expulsion:
-            raise refusal(doubt) from own_refusal
+        if not change.asked and (doubt := history.doubt()) and doubt.nodes:
+            raise mark_unchanged(Refused.of(doubt)) from own_refusal
         raise
 
 

@@ -54,15 +54,15 @@ RECOVERED = marked(alone("n1"), NEW_ID)
 
 def test_one_record_outweighs_the_majority_that_it_has_left_out():
     doubt = find_doubt(CLUSTER, RECORDS, state_with(n1=RECOVERED))
-    assert doubt.several_answer
-    assert doubt.finding.problem.startswith(
+    assert doubt.problem.startswith(
         "two histories of demo answer: n2 and n3 were left out by bob with recover"
     )
 
 
 def test_the_old_history_is_doubted_while_the_new_one_is_down():
     doubt = find_doubt(CLUSTER, RECORDS, state_with(n1=marked(stopped_host("n1"), NEW_ID)))
-    assert (doubt.several_answer, doubt.expulsion.nodes) == (False, ("n2", "n3"))
+    assert doubt.problem.startswith("an old history of demo answers")
+    assert doubt.nodes == ("n2", "n3")
 
 
 def test_members_that_were_left_out_and_are_down_cast_no_doubt():
@@ -82,7 +82,7 @@ def test_a_removal_does_not_count_once_the_node_has_joined_again():
 def test_a_backup_saves_the_named_history_and_does_not_count(records, node, saved):
     chosen = choose_history(CLUSTER, records, state_with(n1=RECOVERED), node)
     assert chosen.state.hosts.keys() == saved
-    assert chosen.objection
+    assert chosen.doubt.sentence.code == "several-clusters"
 
 
 def test_a_backup_prefers_the_history_that_went_on():
@@ -93,9 +93,9 @@ def test_a_stranger_is_no_history_and_is_not_saved():
     state = state_with(n1=alone("n1"))
     assert find_doubt(CLUSTER, RECORDS, state) is None
     chosen = choose_history(CLUSTER, RECORDS, state, "")
-    assert (chosen.state.hosts.keys(), chosen.objection) == ({"n2", "n3"}, "")
+    assert (chosen.state.hosts.keys(), chosen.doubt) == ({"n2", "n3"}, None)
 
 
 def test_a_stranger_that_answers_alone_gives_no_backup_that_counts():
     state = state_with(n1=alone("n1"), n2=stopped_host("n2"), n3=stopped_host("n3"))
-    assert "only n1 answers" in choose_history(CLUSTER, Records(), state, "").objection
+    assert "only n1 answers" in choose_history(CLUSTER, Records(), state, "").doubt.problem
