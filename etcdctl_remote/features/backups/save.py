@@ -30,7 +30,6 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from statistics import median
 
-from ...desired.host.schedule import LOSS_DAYS
 from ...desired.inventory.abilities import has_programs, has_store
 from ...desired.inventory.model import ClusterSpec, Version
 from ...engine.rollout.stability import observe_stable
@@ -51,7 +50,7 @@ from ...plan.events import BackupStored
 from ...plan.journal_entries import Baseline
 from ...plan.requests.choice import member_api
 from ...values.finding import Finding
-from ...values.fix import NO_FIX, by_hand, run, see, when
+from ...values.fix import NO_FIX, by_hand, run, see
 from ...values.quantities import age
 from ...values.secret import Secret
 from .baselines import baseline_of, newest_backups, read_baselines, revision_fall
@@ -69,7 +68,7 @@ from .publish import SavedBackup, SnapshotFile, publish
 from .source import DownloadedSnapshot, choose_member, save_from_majority, save_from_member
 from .stored.agreement import Agreement, Confirmation
 from .stored.local_files import explain_errors
-from .stored.losses import describe_fewer_keys
+from .stored.losses import advise_lost_keys, describe_fewer_keys
 from .stored.manifest import CLOCK_TOLERANCE, Drill, KeyCount, Manifest, name_of
 from .stored.marks import BackupMark, store_mark
 from .trial_member import Unrestorable
@@ -129,10 +128,11 @@ def backup(
     is_compared = earlier_backups and not request.accept
     lost_keys = describe_fewer_keys(earlier_backups[-1], saved.manifest) if is_compared else ""
     _record_stored(session, saved, lost_keys)
+    fewer_keys = [advise_lost_keys(lost_keys)] if lost_keys else []
     return replace(
         saved,
         problems=(*_disagreement(manifest, history.doubt), *problems, *pki_problems, *saved.problems),
-        warnings=(*_fewer_keys(lost_keys), *_v2_keys(cluster, state)),
+        warnings=(*fewer_keys, *_v2_keys(cluster, state)),
     )
 
 
@@ -235,14 +235,6 @@ def _count_keys(session: Session, snapshot: Path) -> KeyCount | None:
         session.ui.warn(f"the keys of this backup cannot be counted: {problem.what}")
         return None
     return KeyCount(revisions.current, keys)
-
-
-def _fewer_keys(fewer: str) -> Iterator[Finding]:
-    if fewer:
-        kept = (f"For {LOSS_DAYS} days, that one is kept, and a restore needs a backup's name",)
-        yield Finding(
-            "fewer-keys", fewer, when("if the keys were deleted on purpose", run("backup", accept=True)), kept
-        )
 
 
 def _v2_keys(cluster: ClusterSpec, state: ClusterState) -> Iterator[Finding]:

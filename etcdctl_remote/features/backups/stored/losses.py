@@ -55,8 +55,11 @@ def describe_fewer_keys(before: Manifest, after: Manifest) -> str:
 
 
 def advise_lost_keys(description: str) -> Finding:
+    kept = f"For {LOSS_DAYS} days, that one is kept, and a restore needs a backup's name"
     accept = when("if they were deleted on purpose", run("backup", accept=True))
-    return Finding("fewer-keys", description, steps("to get the keys back, see `help recovery`", accept))
+    return Finding(
+        "fewer-keys", description, steps("to get the keys back, see `help recovery`", accept), (kept,)
+    )
 
 
 def _revision_fell(before: Manifest, after: Manifest) -> bool:
