@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
@@ -119,6 +120,13 @@ def read_lines(path: Path) -> Iterator[str]:
         raise UsageError(
             f"{path} cannot be read: {error.strerror}", "make it readable for your user, or move it away"
         ) from error
+
+
+def entries_of(inventory: Path, event: str) -> Iterator[Entry]:
+    """Yield the entries of one event in an inventory's journal. Other lines are not even parsed."""
+    with suppress(UsageError):  # tasks that write report a journal that cannot be read
+        lines = (line for line in read_lines(journal_path(inventory)) if f'"{event}"' in line)
+        yield from (entry for entry in entries(lines) if entry["event"] == event)
 
 
 def recorded_backups(lines: Iterable[str]) -> tuple[tuple[str, ...], frozenset[str]]:

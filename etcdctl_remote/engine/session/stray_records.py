@@ -12,8 +12,7 @@ from typing import TYPE_CHECKING
 
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.value_checks import check_remote_path
-from ...errors import UsageError
-from ...plan.journal_entries import StrayData, entries, journal_path, read_lines
+from ...plan.journal_entries import StrayData, entries_of
 
 if TYPE_CHECKING:
     from ...observed.state import ClusterState
@@ -22,14 +21,11 @@ if TYPE_CHECKING:
 def read_strays(cluster: ClusterSpec) -> list[StrayData]:
     """Return all records, the oldest first. The directories may be gone by now."""
     records = []
-    with suppress(UsageError):  # tasks that write report a journal that cannot be read
-        lines = read_lines(journal_path(cluster.source))
-        for entry in entries(line for line in lines if '"stray-data"' in line):
-            with suppress(ValueError):
-                if entry["event"] == "stray-data":
-                    data = check_remote_path(entry["data"])
-                    wal = entry["wal"] and check_remote_path(entry["wal"])
-                    records.append(StrayData(entry["host"], int(entry["cluster_id"], 16), data, wal))
+    for entry in entries_of(cluster.source, "stray-data"):
+        with suppress(ValueError):
+            data = check_remote_path(entry["data"])
+            wal = entry["wal"] and check_remote_path(entry["wal"])
+            records.append(StrayData(entry["host"], int(entry["cluster_id"], 16), data, wal))
     return records
 
 

@@ -22,10 +22,10 @@ from typing import TYPE_CHECKING
 from ...desired.inventory.abilities import has_programs
 from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
-from ...errors import Problem, UsageError
+from ...errors import Problem
 from ...local.background import result_within, start_in_background
 from ...observed.member.member_state import Endpoint
-from ...plan.journal_entries import Baseline, entries, journal_path, read_lines
+from ...plan.journal_entries import Baseline, entries_of
 from ...values.untrusted import HEX
 from .locations.folder import folder_of
 from .locations.store import BackupStore
@@ -168,16 +168,14 @@ def stored_fall_since(cluster: ClusterSpec, time: datetime) -> bool:
 
 def _read_journal_baselines(cluster: ClusterSpec) -> Iterator[tuple[datetime, Baseline]]:
     backup_name = backup_pattern(cluster.name)
-    with suppress(UsageError):  # tasks that write report a journal that cannot be read
-        lines = read_lines(journal_path(cluster.source))
-        for entry in entries(line for line in lines if '"baseline"' in line):
-            if entry["event"] == "baseline" and HEX.fullmatch(entry["cluster_id"]):
-                baseline = Baseline(
-                    int(entry["cluster_id"], 16),
-                    entry["revision"],
-                    entry["name"] if backup_name.fullmatch(entry["name"]) else "",
-                    accepted=entry["accepted"],
-                    fell_from=entry["fell_from"],
-                )
-                # Manifests have whole seconds.
-                yield datetime.fromisoformat(entry["at"]).replace(microsecond=0), baseline
+    for entry in entries_of(cluster.source, "baseline"):
+        if HEX.fullmatch(entry["cluster_id"]):
+            baseline = Baseline(
+                int(entry["cluster_id"], 16),
+                entry["revision"],
+                entry["name"] if backup_name.fullmatch(entry["name"]) else "",
+                accepted=entry["accepted"],
+                fell_from=entry["fell_from"],
+            )
+            # Manifests have whole seconds.
+            yield datetime.fromisoformat(entry["at"]).replace(microsecond=0), baseline

@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 
 from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
-from ...errors import UsageError
 from ...local.background import result_within, start_in_background
-from ...plan.journal_entries import entries, journal_path, read_lines
+from ...plan.journal_entries import entries_of
 from ...values.untrusted import line
 from .baselines import FOLDER_SECONDS
 from .list import StoreListing, read_listings
@@ -68,13 +66,10 @@ def _in_folder(cluster: ClusterSpec, place: StoreListing) -> Iterator[KnownBacku
 
 
 def _in_journal(cluster: ClusterSpec) -> Iterator[KnownBackup]:
-    with suppress(UsageError):  # tasks that write report a journal that cannot be read
-        lines = read_lines(journal_path(cluster.source))
-        for entry in entries(text for text in lines if '"stored"' in text):
-            if entry["event"] == "stored":
-                yield KnownBackup(
-                    datetime.fromisoformat(entry["taken_at"]),
-                    entry["drilled"],
-                    lost_keys=line(entry["lost_keys"], 500),
-                    copies_store=entry["copies_store"],
-                )
+    for entry in entries_of(cluster.source, "stored"):
+        yield KnownBackup(
+            datetime.fromisoformat(entry["taken_at"]),
+            entry["drilled"],
+            lost_keys=line(entry["lost_keys"], 500),
+            copies_store=entry["copies_store"],
+        )

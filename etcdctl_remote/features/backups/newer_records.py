@@ -12,8 +12,12 @@ from datetime import datetime
 from typing import TYPE_CHECKING
 
 from ...desired.inventory.model import ClusterSpec
-from ...errors import UsageError
-from ...plan.journal_entries import DataDecision, Entry, NewerMember, entries, journal_path, read_lines
+from ...plan.journal_entries import (
+    DataDecision,
+    Entry,
+    NewerMember,
+    entries_of,
+)
 
 if TYPE_CHECKING:
     from ...observed.state import ClusterState
@@ -24,12 +28,8 @@ NewerMembers = Mapping[str, NewerMember]
 
 def read_records(cluster: ClusterSpec) -> NewerMembers:
     """Return each node's last record, even if its data is gone. Leave out members that agree with the accepted data."""
-    records = {}
-    with suppress(UsageError):  # tasks that write report a journal that cannot be read
-        lines = read_lines(journal_path(cluster.source))
-        for entry in entries(line for line in lines if '"newer-data"' in line):
-            if entry["event"] == "newer-data" and (record := _parse(entry)):
-                records[record.host] = record
+    parsed = map(_parse, entries_of(cluster.source, "newer-data"))
+    records = {record.host: record for record in parsed if record}
     return {name: record for name, record in records.items() if record.decision is not DataDecision.AGREES}
 
 
