@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 
+from ..errors import Problem
 from .canary import CanaryReport
 from .journal_entries import Baseline, NewerMember, StrayData
 from .step import StageKind
@@ -153,3 +156,16 @@ def broadcast(*listeners: Listener) -> Listener:
             listener(event)
 
     return tell
+
+
+@contextmanager
+def as_step(tell: Listener, host: str, step: str) -> Iterator[None]:
+    """Report a block that is no part of a plan as one step."""
+    tell(StepStarted(host, step))
+    began = time.monotonic()
+    try:
+        yield
+    except Problem as problem:
+        tell(StepFailed(host, step, problem.message))
+        raise
+    tell(StepDone(host, step, time.monotonic() - began))

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-from ...plan.events import StageStarted, StepDone, StepStarted, Transferred
+from ...plan.events import StageStarted, Transferred, as_step
 from ...plan.step import adding_up
 from ..terminal.output import Output
 from .progress import progress
@@ -20,13 +19,11 @@ def transfer_progress(output: Output, step: str, size: int = 0) -> Iterator[Call
     if not output.terminal:
         yield lambda count: None
         return
-    began = time.monotonic()
     with progress(output) as listen:
         listen(StageStarted(number=0, total=0, title=step[0].upper() + step[1:], hosts=(HERE,)))
-        listen(StepStarted(HERE, step))
 
         def report(done: int, total: int) -> None:
             listen(Transferred(HERE, done, max(total, done) if total else 0))
 
-        yield adding_up(report, size)  # turns the sizes of pieces into calls of `report`
-        listen(StepDone(HERE, step, time.monotonic() - began))
+        with as_step(listen, HERE, step):
+            yield adding_up(report, size)  # turns the sizes of pieces into calls of `report`

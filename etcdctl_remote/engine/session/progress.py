@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field
 
-from ...errors import Problem
-from ...plan.events import StageStarted, StepDone, StepFailed, StepStarted, Transferred
+from ...plan.events import StageStarted, Transferred, as_step
 from ...plan.step import adding_up
 from .session import Session
 
@@ -38,14 +36,8 @@ class StageReporter:
         # `adding_up` sums the pieces. `size` is only an estimate, so the total shown grows once the sum exceeds it.
         report = adding_up(lambda done, total: tell(Transferred(where, done, max(total, done), things)), size)
         tell(StageStarted(self.number, self.total, f"{what[0].upper()}{what[1:]}", (where,)))
-        tell(StepStarted(where, what))
-        began = time.monotonic()
-        try:
+        with as_step(tell, where, what):
             yield report
-        except Problem as problem:
-            tell(StepFailed(where, what, problem.message))
-            raise
-        tell(StepDone(where, what, time.monotonic() - began))
 
 
 def single_stage(

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
 from ...engine.session.consent import Declined
 from ...errors import Problem
-from ...plan.events import Listener, StepDone, StepFailed, StepStarted
+from ...plan.events import Listener, as_step
 from .copies import newest_lines
 from .list import Listings, StoreListing
 from .locations.store import BackupStore
@@ -54,10 +53,7 @@ def _delete_expired(store: BackupStore, place: StoreListing, tell: Listener) -> 
     The manifests go last, so that the next run still recognises a backup that a killed run has left.
     """
     for backup in place.to_delete:
-        step = f"delete {backup.name}"
-        began = time.monotonic()
-        tell(StepStarted(store.url, step))
-        try:
+        with as_step(tell, store.url, f"delete {backup.name}"):
             manifests = place.listing.manifest_files[backup.name]
             if backup.pki:  # the file with the encrypted certificate store
                 store.remove(backup.pki)
@@ -65,8 +61,4 @@ def _delete_expired(store: BackupStore, place: StoreListing, tell: Listener) -> 
             marks = (mark.file_of(backup.name) for mark in marks_of(place.listing, backup.name))
             for name in (*marks, *manifests):
                 store.remove(name)
-        except Problem as problem:
-            tell(StepFailed(store.url, step, problem.message))
-            raise
-        tell(StepDone(store.url, step, time.monotonic() - began))
         yield backup
