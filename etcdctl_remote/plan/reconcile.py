@@ -11,8 +11,9 @@ from ..desired.layout import Layout
 from ..observed.data.location import directory, has_other_files
 from ..observed.host.file_state import PathState
 from ..observed.state import HostState
+from ..values.quantities import join_first
 from .step import Step
-from .steps.node import InstallUnit, LoadUnit, WriteFiles, summarize_paths
+from .steps.node import InstallUnit, LoadUnit, WriteFiles
 
 FIRST_FILES = "write certificates and keys, etcd's directories and etcdctl.sh"
 """The title for a blank host. It gets twenty paths, which would tell a new user nothing."""
@@ -58,7 +59,7 @@ def write_steps(
         paths = [spec.path for group in (changed_files, links, dirs) for spec in group]
         diff = diffs(host, changed_files, links, dirs)
         yield WriteFiles(
-            node, f"write {summarize_paths(paths)}", files=changed_files, dirs=dirs, links=links, diff=diff
+            node, f"write {join_first(paths, 3)}", files=changed_files, dirs=dirs, links=links, diff=diff
         )
 
 

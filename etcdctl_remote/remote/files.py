@@ -20,6 +20,7 @@ from .. import scripts
 from ..desired.host.spec import DirSpec, FileSpec, LinkSpec
 from ..errors import CommandFailed, Refused, UsageError, message_without_host
 from ..values import untrusted
+from ..values.quantities import join_first
 from ..values.secret import Login
 from .host import Command, Host
 
@@ -151,8 +152,7 @@ def kib_with_margin(size: int) -> str:
 def describe_write(files: Sequence[FileSpec], dirs: Sequence[DirSpec], links: Sequence[LinkSpec]) -> str:
     entries: tuple[FileSpec | LinkSpec | DirSpec, ...] = (*files, *links, *dirs)
     paths = [entry.path for entry in entries]
-    summary = ", ".join(paths[:3]) + (f" and {len(paths) - 3} more" if len(paths) > 3 else "")
-    return f"write {summary or 'nothing'}"
+    return f"write {join_first(paths, 3) or 'nothing'}"
 
 
 def upload(

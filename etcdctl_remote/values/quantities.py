@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from datetime import timedelta
 from fractions import Fraction
 
@@ -101,3 +101,9 @@ def join_words(things: Iterable[object]) -> str:
     """Join things as a sentence does: `n1, n2 and n3`. Each is named once."""
     *others, last = dict.fromkeys(map(str, things)) or [""]
     return f"{', '.join(others)} and {last}" if others else last
+
+
+def join_first(words: Sequence[str], limit: int) -> str:
+    """Name the first few, and count the rest: `n1, n2 and 3 more`."""
+    more = f" and {len(words) - limit} more" if len(words) > limit else ""
+    return ", ".join(words[:limit]) + more

@@ -15,7 +15,7 @@ from ...observed.data.v2_store import V2Api, V2Files, V2Key, read_files, serves_
 from ...observed.state import ClusterState
 from ...values import untrusted
 from ...values.codes import Coded
-from ...values.quantities import pluralize
+from ...values.quantities import join_first, pluralize
 from ..auth import admin
 from .steps.v2_keys import changed_keys
 from .v2_keys_file import V2KeysFile
@@ -121,6 +121,4 @@ def format_keys(keys: Collection[V2Key]) -> str:
     if len(names) > MAX_KEYS_SHOWN:
         top_folders = Counter(name.lstrip("/").partition("/")[0] for name in names)
         names = [f"/{top} ({pluralize(count, 'key')})" for top, count in top_folders.items()]
-    return ", ".join(names[:MAX_KEYS_SHOWN]) + (
-        f" and {len(names) - MAX_KEYS_SHOWN} more" if len(names) > MAX_KEYS_SHOWN else ""
-    )
+    return join_first(names, MAX_KEYS_SHOWN)

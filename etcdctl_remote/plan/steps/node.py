@@ -270,12 +270,6 @@ class ForgetUnit:
         host.run(units.forget_unit(Layout.UNIT))
 
 
-def summarize_paths(paths: Sequence[str]) -> str:
-    """Name a few paths in a line: the first three and how many more."""
-    first_paths = ", ".join(paths[:3])
-    return first_paths if len(paths) <= 3 else f"{first_paths} and {len(paths) - 3} more"
-
-
 def _reload_remark(runner: Stoppable) -> str:
     return f", after systemd has reloaded the edited {runner.service}" if runner.reloads else ""
 

@@ -13,7 +13,7 @@ from datetime import datetime
 from ....console.terminal.style import Paint
 from ....console.terminal.tables import Cell, Table
 from ....local.installed import page
-from ....values.quantities import age, pluralize, size
+from ....values.quantities import age, join_first, pluralize, size
 from ..list import Listings, StoreListing
 from ..prune import PruneResult
 from ..stored.manifest import Manifest
@@ -136,8 +136,7 @@ def _deleted_backup_remarks(place: StoreListing) -> Iterator[Cell]:
 
 def _describe_doubts(place: StoreListing) -> str:
     names = sorted(place.listing.doubts, reverse=True)
-    rest = f" and {len(names) - MAX_NAMED_UNVERIFIED} more" if len(names) > MAX_NAMED_UNVERIFIED else ""
-    text = f"cannot verify the origin of {', '.join(names[:MAX_NAMED_UNVERIFIED])}{rest}"
+    text = f"cannot verify the origin of {join_first(names, MAX_NAMED_UNVERIFIED)}"
     if not place.unproven:  # there is no key to check signatures with, so these backups still count
         return text
     # Names sort by date. `restore` refuses `latest` if a backup of unverified origin is newer than the one that counts.

@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from ....values import untrusted
+from ....values.quantities import join_first
 from .objects import KubeObject
 
 MAX_NAMES = 100
@@ -51,8 +52,7 @@ def by_kind(objects: Iterable[KubeObject]) -> str:
 
 
 def join_limited(words: list[str]) -> str:
-    more = f" and {len(words) - MAX_NAMES} more" if len(words) > MAX_NAMES else ""
-    return ", ".join(words[:MAX_NAMES]) + more
+    return join_first(words, MAX_NAMES)
 
 
 def _plural(kind: str) -> str:
