@@ -128,6 +128,10 @@ class Fleet:
         """Call `do` for each item. Return the answers, and the problems of the items without one."""
         return split_answers(self.spread(items, do), doing)
 
+    def among(self, names: Collection[str]) -> Fleet:
+        """Return the fleet with only those of these hosts that are connected."""
+        return replace(self, hosts={name: host for name, host in self.hosts.items() if name in names})
+
     def ask_all(self, do: Callable[[Host], T], doing: str) -> tuple[dict[str, T], dict[str, Problem]]:
         return self.ask(self.hosts, do, doing)
 

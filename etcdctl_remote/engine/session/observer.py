@@ -166,9 +166,8 @@ class Observer:
         if not names:
             return state
         generation = self.certs.readable()
-        hosts = {name: host for name, host in self.fleet.hosts.items() if name in names}
-        examined_hosts, _ = self.fleet.ask(
-            hosts, lambda host: examine(self.running(host.name), generation, state, host), "examine"
+        examined_hosts, _ = self.fleet.among(names).ask_all(
+            lambda host: examine(self.running(host.name), generation, state, host), "examine"
         )
         return case_matched(self.cluster, replace(state, hosts={**state.hosts, **examined_hosts}))
 

@@ -155,9 +155,8 @@ class Session:
 
     def without(self, left_out: Mapping[str, Problem]) -> Self:
         """Return the session without these hosts; they count as unreachable, for these reasons."""
-        hosts = {name: host for name, host in self.fleet.hosts.items() if name not in left_out}
-        unreachable = {**self.unreachable, **left_out}
-        return replace(self, fleet=replace(self.fleet, hosts=hosts), unreachable=unreachable)
+        fleet = self.fleet.among(self.fleet.hosts.keys() - left_out.keys())
+        return replace(self, fleet=fleet, unreachable={**self.unreachable, **left_out})
 
     def with_proven_store(self) -> Self:
         """Return the session after a host has proved that it belongs to the cluster of our certificates."""
@@ -166,9 +165,7 @@ class Session:
     def among(self, names: Collection[str]) -> Self:
         """Return the session as if the inventory had only these nodes."""
         nodes = tuple(node for node in self.cluster.nodes if node.name in names)
-        cluster = replace(self.cluster, nodes=nodes)
-        hosts = {name: host for name, host in self.fleet.hosts.items() if name in names}
-        return replace(self, cluster=cluster, fleet=replace(self.fleet, hosts=hosts))
+        return replace(self, cluster=replace(self.cluster, nodes=nodes), fleet=self.fleet.among(names))
 
     def apart_from(self, names: Collection[str]) -> Self:
         """Return the session as if the inventory had never had these nodes, reachable or not."""

@@ -12,7 +12,7 @@ from ...desired.host import schedule
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
-from ...errors import Problem, split_answers
+from ...errors import Problem
 from ...observed.data.copies import AFTER_LOSS, CopyKind, DataCopy
 from ...observed.state import ClusterState
 from .copies import find_latest
@@ -143,11 +143,8 @@ def _lacks_only_quorum(manifest: Manifest) -> bool:
 def _timer_copies(session: Session, state: ClusterState, recent: int) -> Iterator[DataCopy]:
     """List the recent backups that the hosts have taken on their own."""
     cluster = session.cluster
-    scheduled = {
-        name: session.fleet.hosts[name] for name, host in state.hosts.items() if host.has_backup_timer
-    }
-    answers = session.fleet.spread(scheduled, lambda host: read_node_schedule(cluster, host))
-    reports, problems = split_answers(answers, "list backups")
+    scheduled = session.fleet.among([name for name, host in state.hosts.items() if host.has_backup_timer])
+    reports, problems = scheduled.ask_all(lambda host: read_node_schedule(cluster, host), "list backups")
     for name, problem in problems.items():
         session.ui.tell(f"{name} may have newer backups, but they cannot be listed: {problem.what}")
     for name, report in reports.items():

@@ -14,7 +14,6 @@ from ... import scripts
 from ...desired.layout import Layout
 from ...engine.session.session import Session
 from ...engine.session.stray_records import read_strays
-from ...errors import split_answers
 from ...observed.host.unit_state import UnitConfig
 from ...observed.state import ClusterState
 from ...plan.journal_entries import StrayData
@@ -53,13 +52,12 @@ class MovedFolder:
 
 def read_moved_folders(session: Session, state: ClusterState) -> dict[str, list[MovedFolder]]:
     """List the folders of each observed host, in one round trip. A host that does not answer is left out."""
-    hosts = {name: host for name, host in session.fleet.hosts.items() if name in state.hosts}
     strays = read_strays(session.cluster)
 
     def read(host: Host) -> list[MovedFolder]:
         return read_folders_of(host, member_paths(session, state, host.name), strays)
 
-    folders, _ = split_answers(session.fleet.spread(hosts, read), "look for data that was moved aside")
+    folders, _ = session.fleet.among(state.hosts).ask_all(read, "look for data that was moved aside")
     return folders
 
 

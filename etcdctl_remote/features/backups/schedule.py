@@ -11,6 +11,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import TypeVar
 from zlib import crc32
@@ -23,7 +24,7 @@ from ...engine.rollout.stability import observe_stable
 from ...engine.rollout.uninstall import unschedule_steps
 from ...engine.session.ownership import may_change, refuse_other_store
 from ...engine.session.session import Session
-from ...errors import Failed, Refused, UsageError, message_without_host, split_answers
+from ...errors import Failed, Refused, UsageError, message_without_host
 from ...local.background import start_in_background
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState, HostState
@@ -260,8 +261,7 @@ class ScheduleReport:
 def show(session: Session, program: Path) -> ScheduleReport:
     """Read each node's backups, its last result, and when its timer fires next."""
     cluster = session.cluster
-    answers = session.fleet.spread(session.fleet.hosts, lambda host: read_node_schedule(cluster, host))
-    reports, failed = split_answers(answers, "list backups")
+    reports, failed = session.fleet.ask_all(partial(read_node_schedule, cluster), "list backups")
     unreachable = {
         name: message_without_host(name, problem)
         for name, problem in {**session.unreachable, **failed}.items()

@@ -12,8 +12,8 @@ from itertools import combinations
 
 from ... import scripts
 from ...desired.host.build_host_spec import generation
-from ...desired.inventory.model import ClusterSpec
-from ...errors import Refused, UsageError
+from ...engine.session.session import Session
+from ...errors import Problem, Refused, UsageError
 from ...pki import crl, reading
 from ...pki.generation import BUNDLES, Generation
 from ...pki.history import AUTHORITIES, NODES, REVOCATIONS, SECRETS
@@ -50,12 +50,17 @@ def own_directories(store: Store, stored: Generation, node: str) -> Iterator[str
                     yield directory(replace(earlier, auth_secrets=dict(subset)), node)
 
 
-def read_public_files(cluster: ClusterSpec, host: Host) -> Files:
-    values = (cluster.paths.certificates, *(name for names in _NAMES.values() for name in names))
+def read_public_files(session: Session) -> tuple[dict[str, Files], dict[str, Problem]]:
+    """Return the files of each host, and the problem of each host that cannot be read."""
+    values = (session.cluster.paths.certificates, *(name for names in _NAMES.values() for name in names))
     command = Command(scripts.load("observe/read_files"), values, about="read certificates", writes=False)
-    # Each line is NAME|BASE64.
-    lines = (line.partition("|") for line in host.run(command, check=False).text.splitlines())
-    return {name: untrusted.from_base64(content) or b"" for name, _, content in lines}
+
+    def read(host: Host) -> Files:
+        # Each line is NAME|BASE64.
+        lines = (line.partition("|") for line in host.run(command, check=False).text.splitlines())
+        return {name: untrusted.from_base64(content) or b"" for name, _, content in lines}
+
+    return session.fleet.ask_all(read, command.about)
 
 
 def newer_parts(stored: Generation, node: str, files: Files) -> set[str]:

@@ -23,9 +23,7 @@ NOT_LOCKED_OUT = Finding(
 
 def has_new_key(session: Session, policy: TaskPolicy, generation: Generation, record: Record) -> bool:
     """Whether the store has the key of a CA that no host trusts yet. On blank hosts, a CA used before is not new."""
-    files_by_host, _ = session.fleet.ask_all(
-        lambda host: by_certificates.read_public_files(session.cluster, host), "read certificates"
-    )
+    files_by_host, _ = by_certificates.read_public_files(session)
     bundles = b"".join(files.get(name, b"") for files in files_by_host.values() for name in BUNDLES)
     used_before = record.shared or (generation.formed and not policy.adopts)
     if used_before and not bundles:  # no host has any CA, as after a destroy

@@ -145,18 +145,14 @@ def _find_outdated_parts(session: Session, generation: Generation, records: Reco
         name: _changes(parts, state) for name, state in states.items() if state.stamp not in known_states
     }
     without_state = voters.keys() - states.keys()
-    with_unknown_files = {
-        name: host
-        for name, host in session.fleet.hosts.items()
+    with_unknown_files = [
+        name
+        for name in without_state
         if session.access.proven_by_host
-        and name in without_state
+        and name in session.fleet.hosts
         and voters[name].directory not in by_certificates.own_directories(store, generation, name)
-    }
-    files, failed = session.fleet.ask(
-        with_unknown_files,
-        lambda host: by_certificates.read_public_files(session.cluster, host),
-        "read certificates",
-    )
+    ]
+    files, failed = by_certificates.read_public_files(session.among(with_unknown_files))
     behind_by_host |= {
         name: dict.fromkeys(by_certificates.newer_parts(generation, name, host_files))
         for name, host_files in files.items()

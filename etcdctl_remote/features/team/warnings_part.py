@@ -58,9 +58,7 @@ def dangers(session: Session) -> Plan:
 
 def _details(session: Session) -> Iterator[str]:
     generation = require_certificates(session)
-    files_by_host, _ = session.fleet.ask_all(
-        lambda host: by_certificates.read_public_files(session.cluster, host), "read certificates"
-    )
+    files_by_host, _ = by_certificates.read_public_files(session)
     holders = {
         certificate.leaf.serial: certificate.name for certificate in read_register(session.certs.store().root)
     }
