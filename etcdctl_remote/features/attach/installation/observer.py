@@ -55,19 +55,10 @@ Opened = tuple[HostState, MemberApi | None]
 """A host's state, and a connection to its member if the member has answered."""
 
 
-@dataclass(frozen=True)
-class Outsider:
-    """An etcd with another cluster's data."""
-
-    host: Host
-    etcd: FoundEtcd
-    observed: HostState
-
-
 class OtherCluster(NotOurs):
     """A host's etcd has another cluster's data. A mistake at its first start may be the cause."""
 
-    def __init__(self, problem: NotOurs, outsider: Outsider) -> None:
+    def __init__(self, problem: NotOurs, outsider: Subject) -> None:
         super().__init__(problem.message, problem.hint)
         self.outsider = outsider
 
@@ -182,16 +173,13 @@ class AttachedObserver(Observer):
         member = self.connections.members[node]
         if member.etcd.data_from_inventory or member.etcd.why_settings_unknown:
             return None
-        setup = _setup(self.cluster, node, member.etcd)
+        setup = setup_of(self.cluster, node, member.etcd)
         return replace(setup, client_credential=member.access.client, client_cas=member.access.client_cas)
 
     def outsiders(self) -> list[Subject]:
-        subjects = []
-        for node, problem in self.unreachable.items():
-            if isinstance(problem, OtherCluster):
-                other = problem.outsider
-                subjects.append(Subject(other.host, _setup(self.cluster, node, other.etcd), other.observed))
-        return subjects
+        return [
+            problem.outsider for problem in self.unreachable.values() if isinstance(problem, OtherCluster)
+        ]
 
     def placement(self, node: str) -> Placement:
         member = self.connections.members[node]
@@ -345,7 +333,7 @@ def _is_blocked(host: Host, member: AttachedMember) -> bool:
     return not try_port(host, Destination(*member.address_and_port, LINK_SECONDS)).connected
 
 
-def _setup(cluster: ClusterSpec, node: str, etcd: FoundEtcd) -> MemberSetup:
+def setup_of(cluster: ClusterSpec, node: str, etcd: FoundEtcd) -> MemberSetup:
     remembered = cluster.attach.members.get(node, MemberPlace()).data_dir
     ips = (str(interface.ip) for interface in etcd.host_network.interfaces if not interface.ip.is_loopback)
     return MemberSetup(

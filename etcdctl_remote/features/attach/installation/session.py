@@ -14,6 +14,7 @@ from ....engine.installation.discovery.root_password import LOST_PASSWORD, root_
 from ....engine.session.session import Session
 from ....errors import NotOurs, Problem, UsageError, gather
 from ....etcd.api.gateway import ERRORS, Denied
+from ....observed.connectivity.setup import Subject
 from ....observed.diagnosis.first_identity import started_alone
 from ....observed.member import answers
 from ....observed.state import ClusterState, HostState
@@ -25,7 +26,7 @@ from ....values.codes import Coded
 from .connections import AttachedConnections, AttachedMember, with_access
 from .first_identity import KeepsFirstIdentity, examine_identity
 from .locate import Located, locate
-from .observer import AttachedObserver, OtherCluster, Outsider, read_host
+from .observer import AttachedObserver, OtherCluster, read_host, setup_of
 from .owners_only import refuse_shared_hosts, volume_warning
 from .record import RestoreRun, read_restores
 
@@ -113,7 +114,8 @@ def _read_own_host(cluster: ClusterSpec, member: Located, host: Host) -> HostSta
         observed = read_host(replace(cluster, cluster_id=None), member, host)
         if started_alone(observed) and (first := examine_identity(host, with_access(cluster, host, member))):
             raise KeepsFirstIdentity(first, problem.hint) from None
-        raise OtherCluster(problem, Outsider(host, member.etcd, observed)) from None
+        setup = setup_of(cluster, host.name, member.etcd)
+        raise OtherCluster(problem, Subject(host, setup, observed)) from None
 
 
 def _refuse_proxy(member: Located, observed: HostState) -> None:
