@@ -6,9 +6,9 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from ...engine.installation.discovery.root_password import LOST_PASSWORD, root_login
+from ...engine.installation.discovery.root_password import root_login, wrong_password
 from ...engine.rollout.stability import look_again
-from ...errors import Refused, UsageError, gather, mark_unchanged, message_without_host
+from ...errors import Refused, gather, mark_unchanged, message_without_host
 from ...pki.keyring import Passphrase
 from ...remote.fleet import Fleet
 from ...remote.host import Host
@@ -36,10 +36,7 @@ def survey(
         return surveyed
     surveyed = _survey(fleet, names, root_login(password), tell)
     if any(etcd.member.denied for etcd in surveyed.running.values()):
-        raise UsageError(
-            "etcd does not accept that password of its root user; nothing was changed",
-            f"run the task again with the right one; `--root-password` says where it is read from. {LOST_PASSWORD}",
-        )
+        raise wrong_password(password)
     return surveyed
 
 

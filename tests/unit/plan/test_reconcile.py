@@ -17,7 +17,8 @@ from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.plan.reconcile import files
-from etcdctl_remote.plan.steps.node import InstallUnit, LoadUnit, WriteFiles, summarize_paths
+from etcdctl_remote.plan.steps.node import InstallUnit, LoadUnit, WriteFiles
+from etcdctl_remote.values.quantities import join_first
 from etcdctl_remote.values.secret import Secret
 
 ENV = FileSpec("/etc/etcd/etcdctl.env", b"A=1\nB=2\n", 0o640, group="etcd")
@@ -216,8 +217,8 @@ def test_diff_says_when_only_line_endings_differ() -> None:
 
 
 def test_title_lists_three_paths_and_counts_the_rest() -> None:
-    assert summarize_paths(["/a", "/b"]) == "/a, /b"
-    assert summarize_paths(["/a", "/b", "/c", "/d", "/e"]) == "/a, /b, /c and 2 more"
+    assert join_first(["/a", "/b"], 3) == "/a, /b"
+    assert join_first(["/a", "/b", "/c", "/d", "/e"], 3) == "/a, /b, /c and 2 more"
 
 
 # Any set of changed fields for one path. In the test below, None stands for a missing path.

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from ....errors import UsageError
 from ....pki.keyring import Passphrase
 from ....values.secret import Login
 
-LOST_PASSWORD = (
-    "If it is lost, move the data to a new cluster: stop the applications and etcd, copy the data directory of the "  # noqa: S105
+_IF_LOST = (
+    "If it is lost, move the data to a new cluster: stop the applications and etcd, copy the data directory of the "
     "last leader to this computer, and run `salvage --from DIR --out saved.db`. Then write an inventory of other hosts, "
     "and run `restore --from saved.db --foreign -i NEW_INVENTORY`. On one of those hosts, "
     "`sudo /usr/local/bin/etcdctl.sh user passwd root` then sets a new password"
@@ -16,3 +17,10 @@ LOST_PASSWORD = (
 def root_login(password: Passphrase) -> Login:
     """Return root's login. The password is read once, and never stored."""
     return Login("root", password.get("of etcd's root user"))
+
+
+def wrong_password(password: Passphrase) -> UsageError:
+    return UsageError(
+        "etcd does not accept that password of its root user; nothing was changed",
+        f"run the task again with the right one; {password.by} says where it is read from. {_IF_LOST}",
+    )

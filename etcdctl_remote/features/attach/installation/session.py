@@ -10,9 +10,9 @@ from functools import partial
 from ....desired.inventory import editing
 from ....desired.inventory.model import ClusterSpec, NodeSpec
 from ....desired.layout import Layout
-from ....engine.installation.discovery.root_password import LOST_PASSWORD, root_login
+from ....engine.installation.discovery.root_password import root_login, wrong_password
 from ....engine.session.session import Session
-from ....errors import NotOurs, Problem, UsageError, gather
+from ....errors import NotOurs, Problem, gather
 from ....etcd.api.gateway import ERRORS, Denied
 from ....observed.connectivity.setup import Subject
 from ....observed.diagnosis.first_identity import started_alone
@@ -138,10 +138,7 @@ def connect_members(session: Session, members: Mapping[str, AttachedMember]) -> 
     password = session.access.root_password
     connections = AttachedConnections(members, root_login(password) if password else None)
     if password and is_denied(connections, session.fleet):
-        raise UsageError(
-            "etcd does not accept that password of its root user; nothing was changed",
-            f"run the task again with the right one; {password.by} says where it is read from. {LOST_PASSWORD}",
-        )
+        raise wrong_password(password)
     return replace(
         session,
         cluster=_with_owners_settings(session.cluster, members),
