@@ -2,45 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
-from dataclasses import dataclass, field, replace
+from collections.abc import Collection
+from dataclasses import replace
 
-from ...observed.connectivity import wording
-from ...observed.connectivity.evidence import ConnectionEvidence
 from ...observed.connectivity.gather import gather
 from ...observed.connectivity.setup import Port, Subject
 from ...observed.connectivity.verdict import find_causes
-from ...observed.diagnosis.remedies import OURS, Wording, wording_of
+from ...observed.connectivity.wording import Connectivity
+from ...observed.diagnosis.remedies import wording_of
 from ...observed.state import ClusterState
-from ...values.finding import Finding
 from .session import Session
-
-
-@dataclass(frozen=True)
-class Connectivity:
-    """What a test has seen, and the causes that it has found."""
-
-    evidence: ConnectionEvidence = field(default_factory=lambda: ConnectionEvidence({}))
-    causes: tuple[Finding, ...] = ()
-    wording: Wording = OURS  # how advice is phrased for this kind of installation; not the module
-
-    @property
-    def summary(self) -> str:
-        return wording.summary(self.evidence)
-
-    def findings(self, causes: Iterable[Finding]) -> list[Finding]:
-        """Describe each of these causes once, with all its nodes and its whole fix."""
-        return list(wording.findings(self.evidence, causes, self.wording))
-
-    def by_node(self, causes: Collection[Finding]) -> dict[str, str]:
-        """Describe these causes, grouped by node."""
-        nodes = sorted({cause.node for cause in causes})
-        return {node: "; ".join(self._sentences(node, causes)) for node in nodes}
-
-    def _sentences(self, node: str, causes: Collection[Finding]) -> Iterator[str]:
-        for cause in causes:
-            if cause.node == node:
-                yield wording.merged(self.evidence, [cause], self.wording).sentence_beside(node)
 
 
 def follow_connections(

@@ -10,7 +10,7 @@ from ...observed.connectivity.setup import Url, urls_in
 from .client_port import Api
 from .files import ApplicationFiles
 from .programs import API_SERVER, FoundProgram
-from .settings import BadSettings, EtcdSettings, NotJudged, Setting, client_fault
+from .settings import EtcdSettings, NotJudged, Setting, bad_settings
 
 _SERVERS = "--etcd-servers"
 _OVERRIDES = "--etcd-servers-overrides"
@@ -24,16 +24,14 @@ def read(files: ApplicationFiles) -> list[EtcdSettings]:
     if program.syntax_error:
         problem = f"kubelet cannot start {API_SERVER}: its manifest is no valid YAML"
         place = Setting("its manifest", program.syntax_error)
-        raise BadSettings(
-            client_fault("client-settings", problem, "correct the file at that line, or just above it", place)
-        )
+        raise bad_settings(problem, "correct the file at that line, or just above it", place)
     has_settings = servers.value or ca.value or certificate.value
     if not has_settings and program.is_cleanly_stopped:
         raise NotJudged("it is stopped, and has no settings")
     if bool(certificate.value) != bool(key.value):
         unset = key if certificate.value else certificate
         problem = f"{API_SERVER} has only one of {certificate.name} and {key.name}"
-        raise BadSettings(client_fault("client-settings", problem, f"set {unset.name}", unset))
+        raise bad_settings(problem, f"set {unset.name}", unset)
     has_tls_files = bool(ca.value or certificate.value)
 
     def settings(endpoints: Setting, entries: Sequence[str]) -> EtcdSettings:
@@ -89,5 +87,5 @@ def _urls(endpoints: Setting, entries: Sequence[str], *, has_tls_files: bool) ->
     if not urls:
         problem = f"{API_SERVER} has no valid endpoint of etcd"
         fix = "write URLs such as https://HOST:PORT, with commas between them"
-        raise BadSettings(client_fault("client-settings", problem, fix, replace(endpoints, value="")))
+        raise bad_settings(problem, fix, replace(endpoints, value=""))
     return urls

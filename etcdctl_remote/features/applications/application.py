@@ -19,7 +19,7 @@ from .client_port import ApiState
 from .endpoints import ApplicationHost, ClientEndpoint, EndpointTrial
 from .files import ApplicationFiles
 from .programs import API_SERVER, PATRONI, FoundProgram
-from .rules import ApplicationAccess, ReachedMember
+from .rules import ApplicationAccess
 from .settings import BadSettings, EtcdSettings, NotJudged, Setting, client_fault
 from .tls_files import ClientTlsFiles, read_tls_files
 
@@ -106,8 +106,9 @@ class _Check:
             if trial.fault and not trial.fault.basis.is_decisive:  # prefer a bad TLS file to a mere guess
                 return tls.fault_at(url) or trial.fault
             return trial.fault
-        reached = ReachedMember(self.host, url, trial.member, trial.port)
-        return ApplicationAccess(self.settings, tls, reached, self.users).first_fault()
+        return ApplicationAccess(
+            self.host, url, trial.member, trial.port, self.settings, tls, self.users
+        ).first_fault()
 
     def _through_proxy(self, variable: str) -> Finding:
         problem = f"{self.settings.application} sends its connections to etcd to a proxy, which was not tried"
@@ -160,6 +161,6 @@ def own_complaints(
         and any(endpoint in line.text for endpoint in endpoints)
     )
     if last := next(errors, None):
-        ago = seconds(max(host.now.timestamp() - last.at, 0.0))
+        ago = seconds(max(host.facts.now.timestamp() - last.at, 0.0))
         problem = f'{name} logged {ago} ago: "{untrusted.quotable(last.text, 400)}"'
         yield client_fault("client-failing", problem, fix, basis=Basis.INFERRED)

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from ...engine.session.session import Session, ask_first_member
+from ...observed.connectivity import host_facts
 from ...observed.connectivity.setup import Url, public
 from ...observed.member.auth import user_names
 from ...remote.host import Host
@@ -41,7 +42,7 @@ def check_host(session: Session, members: Sequence[MemberDemands], ssh_host: Hos
 
     A failing advertised URL is only a warning, unless all fail and no application on the host names its own endpoints.
     """
-    host = ApplicationHost.read(ssh_host, session.cluster.name, members, session.fleet)
+    host = ApplicationHost(ssh_host, host_facts.ask(ssh_host), session.cluster.name, members, session.fleet)
     trials = host.follow(host.advertised(public))  # `public` drops loopback URLs if there are others
     faults = [(trial, _fault_for_any_client(host, trial)) for trial in trials]
     reached = {trial.member.node: trial.endpoint.url for trial, fault in faults if trial.member and not fault}

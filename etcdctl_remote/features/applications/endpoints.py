@@ -4,25 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 
 from ... import scripts
-from ...observed.connectivity import firewall, host_facts, routes
+from ...observed.connectivity import firewall, routes
 from ...observed.connectivity.as_etcd import opens_for_etcd
 from ...observed.connectivity.attempt import BLOCKED, Destination, Reach
 from ...observed.connectivity.host_facts import HostFacts
 from ...observed.connectivity.routes import IpRoute
 from ...observed.connectivity.setup import Port, Url
-from ...observed.connectivity.sockets import as_address
 from ...observed.host.owners_files import ROOT, Reader
 from ...pki.profiles import Address
 from ...remote.fleet import Fleet
 from ...remote.host import Command, Host
 from ...remote.runners import MissingRunner
-from ...values import untrusted
 from ...values.basis import Basis
 from ...values.finding import Finding
-from ...values.fix import by_hand, on_host, run, see, steps
+from ...values.fix import by_hand, run, see, steps
 from ...values.quantities import join_words
 from .client_port import ClientPort, PortClient
 from .members import MemberDemands
@@ -56,23 +53,9 @@ class ApplicationHost:
 
     host: Host
     facts: HostFacts
-    now: datetime
-    """By the host's clock."""
     cluster: str
     members: Sequence[MemberDemands]
     nodes: Fleet  # the members' hosts
-
-    @classmethod
-    def read(
-        cls, host: Host, cluster: str, members: Sequence[MemberDemands], nodes: Fleet
-    ) -> ApplicationHost:
-        command = Command(
-            scripts.load("applications/host"), about="look at the host", writes=False, timeout=15
-        )
-        output = host.run(command).text
-        clock = untrusted.seconds("".join(scripts.sections(output).get("clock", ())))
-        now = datetime.fromtimestamp(clock, UTC) if clock else datetime.now(UTC)
-        return cls(host, host_facts.parse(output, ()), now, cluster, members, nodes)
 
     @property
     def name(self) -> str:
@@ -208,13 +191,8 @@ class _NetworkPath:
         return [
             url
             for url in self.member.listening
-            if url.port == self.url.port
-            and (
-                url.is_everywhere
-                or as_address(url.host) == address
-                or url.host == self.url.host
-                or (url.is_local and _stays_on_host(address))
-            )
+            if url.takes(self.url, address)
+            or (url.port == self.url.port and url.is_local and _stays_on_host(address))
         ]
 
     def _other_scheme(self) -> Finding | None:
@@ -256,10 +234,8 @@ class _NetworkPath:
         address = str(self.route.source or min(source.facts.addresses, key=str, default=""))
         near = firewall.HostRules(source.name, address, rules.get(source.name, firewall.Rules()))
         far = firewall.HostRules(node, str(self.route.address), rules.get(node, firewall.Rules()))
-        commands = [on_host(name, line) for name, line in firewall.opening_commands(near, far, self.url.port)]
-        fix = firewall.advise_without_rule(node, far.rules.services, [address], self.url.port)
-        if commands:
-            fix = steps(*commands, firewall.SAVE_RULES_ADVICE)
+        by_rules = steps(*firewall.opening_fixes([(near, far, self.url.port)]).values())
+        fix = by_rules or firewall.advise_without_rule(node, far.rules.services, [address], self.url.port)
         return client_fault("client-port-closed", problem, fix, basis=Basis.SEEN)
 
     def _silence_fault(self) -> Finding:

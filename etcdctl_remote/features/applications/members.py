@@ -99,7 +99,7 @@ def _listed_member(session: Session, state: ClusterState, node: str) -> MemberDe
 def _read(session: Session, member: MemberDemands) -> MemberDemands:
     host = session.fleet.hosts[member.node]
     setup = member.setup
-    facts = start_in_background(host_facts.ask, host, setup, ())
+    facts = start_in_background(host_facts.ask, host, setup)
     cas = start_in_background(_read_cas, host, setup)
     revoked = start_in_background(_read_revoked, host, setup)
     if not member.is_down:

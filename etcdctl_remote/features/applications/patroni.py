@@ -17,11 +17,10 @@ import yaml
 from ...desired.inventory.model import url as spelled_url
 from ...desired.inventory.yaml_edits import find_entry
 from ...observed.connectivity.setup import Url, urls_in
-from ...values.finding import Finding
 from .client_port import Api
 from .files import ApplicationFile, ApplicationFiles, PathKind, printable_path
 from .programs import FoundProgram
-from .settings import BadSettings, EtcdSettings, NotJudged, Setting, client_fault
+from .settings import BadSettings, EtcdSettings, NotJudged, Setting, bad_settings
 
 NAME = "Patroni"
 _STORES = ("consul", "etcd", "etcd3", "exhibitor", "kubernetes", "raft", "zookeeper")
@@ -82,21 +81,15 @@ def read(files: ApplicationFiles) -> list[EtcdSettings]:
             raise NotJudged(f"it uses {store}, and not etcd")
         return [_etcd_settings(sections[store])]
     if is_in_one_variable:
-        raise BadSettings(_no_section_in_variable(program))
+        problem = f"{NAME} has no section etcd3: in {_WHOLE_YAML_VARIABLE}, and ignores PATRONI_ETCD3_… while that is set"
+        variable = Setting(_WHOLE_YAML_VARIABLE, program.place_of(_WHOLE_YAML_VARIABLE))
+        raise bad_settings(problem, "add the section there", variable)
     if file.state is PathKind.MISSING and program.is_cleanly_stopped:
         raise NotJudged("it is stopped, and has no settings")
-    unreadable = next(filter(None, faults.values()), None)
+    if unreadable := next(filter(None, faults.values()), None):
+        raise BadSettings(unreadable)
     problem = f"{NAME} has no section etcd3: in {printable_path(path) or 'its variables'}"
-    raise BadSettings(
-        unreadable
-        or client_fault("client-settings", problem, "add it, or correct its name and indentation", argument)
-    )
-
-
-def _no_section_in_variable(program: FoundProgram) -> Finding:
-    problem = f"{NAME} has no section etcd3: in {_WHOLE_YAML_VARIABLE}, and ignores PATRONI_ETCD3_… while that is set"
-    setting = Setting(_WHOLE_YAML_VARIABLE, program.place_of(_WHOLE_YAML_VARIABLE))
-    return client_fault("client-settings", problem, "add the section there", setting)
+    raise bad_settings(problem, "add it, or correct its name and indentation", argument)
 
 
 def _candidates(files: ApplicationFiles, path: str, file: ApplicationFile) -> dict[str, ApplicationFile]:
@@ -161,9 +154,7 @@ def _parse(source: str, text: bytes | str) -> tuple[yaml.Node | None, dict[objec
         pass
     problem = f"{NAME} cannot parse {printable_path(source)}, which is no valid YAML map"
     setting = Setting("its YAML", f"{printable_path(source)}{line}")
-    raise BadSettings(
-        client_fault("client-settings", problem, "correct the file at that line, or just above it", setting)
-    )
+    raise bad_settings(problem, "correct the file at that line, or just above it", setting)
 
 
 def _merge_variables(sections: dict[str, _Section], program: FoundProgram) -> None:
@@ -205,16 +196,14 @@ def _etcd_settings(section: _Section) -> EtcdSettings:
         raise NotJudged("it finds etcd by SRV records")
     if not key:
         problem = f"{NAME} has no endpoint of etcd"
-        raise BadSettings(
-            client_fault("client-settings", problem, "add hosts: to that section", section.setting("hosts"))
-        )
+        raise bad_settings(problem, "add hosts: to that section", section.setting("hosts"))
     is_url = key in ("proxy", "url")
     try:
         urls, user, has_password = _from_url(section, key) if is_url else _from_hosts(section, key)
     except ValueError:
         urls = ()
     if not urls:
-        raise BadSettings(_invalid_endpoints(section, key))
+        raise _invalid_endpoints(section, key)
     ca_setting = "cacert" if section.text("cacert") or not section.text("ca_cert") else "ca_cert"
     certificate = section.with_value("cert")
     private_key = section.with_value("key")
@@ -265,15 +254,11 @@ def _urls(scheme: str, host: str, port: int) -> Iterator[Url]:
         yield from urls_in(spelled_url(host, port, plain=scheme.lower() == "http"))
 
 
-def _invalid_endpoints(section: _Section, key: str) -> Finding:
+def _invalid_endpoints(section: _Section, key: str) -> BadSettings:
     forms = {"hosts": "a list of HOST:PORT, without a scheme", "host": "one HOST:PORT, without a scheme"}
     if key in forms and section.text("protocol").lower() not in ("", "http", "https"):
         problem = f"{NAME} has a protocol that is neither http nor https"
-        return client_fault("client-settings", problem, "correct it", section.setting("protocol"))
+        return bad_settings(problem, "correct it", section.setting("protocol"))
     problem = f"{NAME} has no valid endpoint of etcd"
-    return client_fault(
-        "client-settings",
-        problem,
-        f"write {forms.get(key, 'one URL, such as https://HOST:PORT')}",
-        section.setting(key),
-    )
+    form = forms.get(key, "one URL, such as https://HOST:PORT")
+    return bad_settings(problem, f"write {form}", section.setting(key))

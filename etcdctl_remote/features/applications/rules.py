@@ -8,7 +8,14 @@ from datetime import UTC, datetime
 
 from cryptography.x509.oid import NameOID
 
-from ...observed.certificates.verification import Bundle, anchors, has_namesake, usable_as, valid_for
+from ...observed.certificates.verification import (
+    Bundle,
+    anchors,
+    has_namesake,
+    outside_dates,
+    usable_as,
+    valid_for,
+)
 from ...observed.connectivity.setup import Url
 from ...observed.connectivity.tls_rules import name_cas, quote_subject
 from ...pki.inspect import Leaf
@@ -43,10 +50,11 @@ class ReachedMember:
     def server_faults(self) -> Iterator[Finding]:
         """Yield what every client rejects in the member's certificate, whichever CAs it trusts."""
         node = self.member.node
+        now = self.host.facts.now
         ours = self.member.setup.from_inventory
         for leaf in self.chain[:1]:  # the member's own certificate, if we got one
-            if dates := _outside_dates(leaf, self.host.now):
-                problem = f"the certificate of {node} {dates} by this host's clock, which shows {_time(self.host.now)}"
+            if dates := outside_dates(leaf, now):
+                problem = f"the certificate of {node} {dates} by this host's clock, which shows {now:%Y-%m-%d %H:%M} UTC"
                 fix = steps(
                     run("rotate-certs") if ours else "renew it",
                     "if that time is wrong, set the clock instead",
@@ -69,42 +77,37 @@ class ReachedMember:
 
 
 @dataclass(frozen=True)
-class ApplicationAccess:
+class ApplicationAccess(ReachedMember):
     """One application at one member."""
 
     settings: EtcdSettings
     tls: ClientTlsFiles
-    reached: ReachedMember
     users: Collection[str] | None
     """etcd's users; None if we may not list them."""
-
-    @property
-    def member(self) -> MemberDemands:
-        return self.reached.member
 
     def first_fault(self) -> Finding | None:
         """Return the first fault that the application would hit. A proven fault comes before an inferred one."""
         return min(self._faults(), key=lambda fault: not fault.basis.is_decisive, default=None)
 
     def _faults(self) -> Iterator[Finding]:
-        if unloadable := self.tls.fault_at(self.reached.url):
+        if unloadable := self.tls.fault_at(self.url):
             yield unloadable
-        elif self.reached.url.has_tls:
+        elif self.url.has_tls:
             yield from self._trust_faults()
-            yield from self.reached.server_faults()
+            yield from self.server_faults()
             yield from self._certificate()
         yield from self._api()
         yield from self._login()
 
     def _trust_faults(self) -> Iterator[Finding]:
-        chain = self.reached.chain
+        chain = self.chain
         ca = self.settings.ca
         trusted = self.tls.trusted
         if not chain or (ca.value and not trusted):  # we saw no certificate, or cannot parse the CA's file
             return
         cas = anchors(chain, trusted)  # the trusted CAs that the member's certificate leads to
         name = self.settings.application
-        date_faults = [_outside_dates(anchor, self.reached.host.now) for anchor in cas]
+        date_faults = [outside_dates(anchor, self.host.facts.now) for anchor in cas]
         if cas and all(date_faults):
             source = f" in {printable_path(ca.value)}" if ca.value else ""
             problem = f"{name} trusts the CA {quote_subject(cas[0].subject)}{source}, which {date_faults[0]}"
@@ -131,8 +134,8 @@ class ApplicationAccess:
         """Whether the member demands a client certificate. If we reached it only by http, its settings decide."""
         member = self.member
         if member.url and member.url.has_tls:
-            return self.reached.url.has_tls and bool(member.needs_certificate)
-        return self.reached.url.has_tls and bool(member.client_cas)
+            return self.url.has_tls and bool(member.needs_certificate)
+        return self.url.has_tls and bool(member.client_cas)
 
     def _certificate(self) -> Iterator[Finding]:
         setting = self.settings.certificate
@@ -164,17 +167,17 @@ class ApplicationAccess:
             return "is revoked"
         if any(allowed) and not any(valid_for(leaf, name) for name in allowed):
             return f"lacks the name that {self.member.setup.place('client-cert-allowed-hostname')} demands"
-        return _outside_dates(leaf, datetime.now(UTC))
+        return outside_dates(leaf, datetime.now(UTC))
 
     def _api(self) -> Iterator[Finding]:
         settings = self.settings
-        port = self.reached.port if self.reached.port.apis else self.member.port
+        port = self.port if self.port.apis else self.member.port
         answer = port.answer(settings.api)
         if answer.state not in (ApiState.OFF, ApiState.FAILS):
             return
         uses = f"{settings.application} uses etcd's {settings.api.label} API"
         if settings.api is Api.V2 and self._serves_no_v2:
-            problem = f"{uses}, which {self.reached.host.cluster} does not serve"
+            problem = f"{uses}, which {self.host.cluster} does not serve"
             rename = (
                 "rename that section to etcd3:"
                 if settings.section.name.endswith(":")  # a section in YAML, and not a variable
@@ -194,7 +197,7 @@ class ApplicationAccess:
     @property
     def _serves_no_v2(self) -> bool:
         """Whether v2 is off on all members. If not, we advise no move to v3: another Patroni may hold the lock in v2."""
-        return all(member.port.answer(Api.V2).state is ApiState.OFF for member in self.reached.host.members)
+        return all(member.port.answer(Api.V2).state is ApiState.OFF for member in self.host.members)
 
     def _login(self) -> Iterator[Finding]:
         """With auth, gRPC takes the user from a certificate's common name. The gateway refuses a certificate with one."""
@@ -232,13 +235,3 @@ class ApplicationAccess:
 def _common_name(leaf: Leaf) -> str:
     names = leaf.certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
     return str(names[-1].value) if names else ""
-
-
-def _outside_dates(leaf: Leaf, now: datetime) -> str:
-    if now < leaf.not_before:
-        return f"is valid only from {_time(leaf.not_before)}"
-    return f"expired on {_time(leaf.not_after)}" if leaf.not_after < now else ""
-
-
-def _time(moment: datetime) -> str:
-    return f"{moment:%Y-%m-%d %H:%M} UTC"

@@ -42,6 +42,10 @@ class BadSettings(Exception):
         self.fault = fault
 
 
+def bad_settings(problem: str, fix: str, setting: Setting) -> BadSettings:
+    return BadSettings(client_fault("client-settings", problem, fix, setting))
+
+
 class NotJudged(Exception):
     """An application's settings cannot be judged, or are not about etcd. The message says why."""
 

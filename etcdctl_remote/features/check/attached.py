@@ -6,12 +6,13 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
-from ...engine.session.connectivity import Connectivity, follow_connections
+from ...engine.session.connectivity import follow_connections
 from ...engine.session.session import Session
 from ...observed.connectivity import wording
 from ...observed.connectivity.cause import DATA_TOPICS
 from ...observed.connectivity.evidence import Attempt
 from ...observed.connectivity.setup import Port
+from ...observed.connectivity.wording import Connectivity
 from ...observed.diagnosis.member_cause import describe_cause, nodes_with_own_cause
 from ...observed.host.findings import CheckResult, Grade
 from ...observed.state import AllLinks, ClusterState

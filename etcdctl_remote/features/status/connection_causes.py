@@ -10,14 +10,14 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
-from ...engine.session.connectivity import Connectivity, follow_connections
+from ...engine.session.connectivity import follow_connections
 from ...engine.session.session import Session
 from ...observed.connectivity.attempt import Reach
 from ...observed.connectivity.cause import DATA_DIR, DATA_TOPICS
 from ...observed.connectivity.client_check import verifies
 from ...observed.connectivity.evidence import Attempt, ConnectionEvidence
 from ...observed.connectivity.setup import Port
-from ...observed.connectivity.wording import without_cause
+from ...observed.connectivity.wording import Connectivity, without_cause
 from ...observed.diagnosis.member_cause import nodes_with_own_cause
 from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.state import ClusterState, quorum

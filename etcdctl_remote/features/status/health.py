@@ -34,24 +34,24 @@ def health(session: Session) -> HealthReport:
     # Read these first: after a backup that ends meanwhile, the members' revisions would seem to have fallen.
     baselines = local_baselines(session.cluster)  # revisions that this computer saw earlier
     replies, failed_hosts = _ask_members(session)
-    statuses = {name: status for name, (_, status) in replies.items() if status}  # a reply: (read, status)
+    reads = {name: read for name, (read, _) in replies.items()}
+    statuses = {name: status for name, (_, status) in replies.items() if status}
     writes_proven = has_programs(session.cluster) and all(_proves_writes(*pair) for pair in replies.values())
     split = _describe_clusters(statuses)
     has_one_leader = len({status.leader for status in statuses.values()}) < 2  # otherwise it may be split
     if writes_proven and has_one_leader and not _has_newer_record(session, statuses):
-        faults = _differing_members(session, replies, statuses)
+        faults = _differing_members(session, reads, statuses)
     else:
         from .health_faults import find_faults  # noqa: PLC0415 (needed only if the answers prove too little)
 
-        observed = find_faults(session.without(failed_hosts), replies)
-        replies = observed.answers
+        observed = find_faults(session.without(failed_hosts))
+        reads |= {name: replace(reads[name], endpoint=url) for name, url in observed.urls.items()}
         split = split or observed.split
         faults = observed.by_node
     unasked = {**session.unreachable, **failed_hosts}
     endpoints = []
     for node in session.cluster.nodes:
-        if node.name in replies:
-            read, _ = replies[node.name]
+        if read := reads.get(node.name):
             conflict = split or _describe_twins(statuses, node.name)
             endpoints.append(read.with_status(statuses.get(node.name), conflict))
         else:
@@ -87,13 +87,13 @@ def _proves_writes(read: EndpointHealth, status: Endpoint | None) -> bool:
 
 
 def _differing_members(
-    session: Session, replies: Mapping[str, HealthAnswer], statuses: Mapping[str, Endpoint]
+    session: Session, reads: Mapping[str, EndpointHealth], statuses: Mapping[str, Endpoint]
 ) -> dict[str, Coded]:
     if len({status.revision for status in statuses.values()}) < 2:
         return {}
     from ..compare.revisions import find_gap  # noqa: PLC0415 (equal revisions need no second read)
 
-    clients = {name: session.cluster.paths.argv(read.asked_at) for name, (read, _) in replies.items()}
+    clients = {name: session.cluster.paths.argv(read.asked_at) for name, read in reads.items()}
     gap = find_gap(session.fleet, statuses, clients)
     return dict.fromkeys(gap.minority, gap.finding.sentence) if gap else {}
 

@@ -6,6 +6,7 @@ import ipaddress
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from datetime import datetime
 
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
@@ -26,6 +27,13 @@ def valid_for(leaf: Leaf, host: str) -> bool:
     names = {name.lower().removesuffix(".") for name in leaf.names}
     host = host.lower().removesuffix(".")
     return host in names or f"*.{host.partition('.')[2]}" in names
+
+
+def outside_dates(leaf: Leaf, now: datetime) -> str:
+    """Say why a certificate is not valid at this time, in words that follow its name; empty if it is valid."""
+    if now < leaf.not_before:
+        return f"is valid only from {leaf.not_before:%Y-%m-%d %H:%M} UTC"
+    return f"expired on {leaf.not_after:%Y-%m-%d %H:%M} UTC" if leaf.not_after < now else ""
 
 
 def usable_as(leaf: Leaf, usage: Usage) -> bool:

@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from ...remote.fleet import HOSTS, Fleet
 from ...remote.host import Host
 from ..certificates.pem_files import parse_bundle
-from ..certificates.verification import Bundle, anchors, usable_as, valid_for
+from ..certificates.verification import Bundle, anchors, outside_dates, usable_as, valid_for
 from ..host.owners_files import ROOT
 from . import routes
 from .attempt import Reach, connect
@@ -60,6 +60,6 @@ def verifies(presented: Bundle, url: Url, trusted: Bundle, now: datetime) -> boo
     if not presented:
         return False
     leaf = presented[0]
-    in_time = leaf.not_before <= now <= leaf.not_after
+    in_time = not outside_dates(leaf, now)
     signed = not trusted or bool(anchors(presented, trusted))  # if the CAs are unknown, do not judge
     return in_time and signed and valid_for(leaf, url.host) and usable_as(leaf, "server")

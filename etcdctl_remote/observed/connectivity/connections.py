@@ -65,16 +65,13 @@ def among(cluster: ClusterSpec, nodes: Collection[str]) -> Iterator[Connection]:
 
 
 def split(conns: Sequence[Connection], nodes: Sequence[str]) -> tuple[list[Connection], list[Connection]]:
-    """Split the connections into those to test over TLS, and the rest.
-
-    Up to `MAX_HOSTS_FOR_ALL_PAIRS` nodes, all are tested over TLS. With more nodes, TLS is used only for a node's
-    connections to itself, and for those to it from the `WITNESSES` nodes before it in `nodes`.
-    """
-    if len(nodes) <= MAX_HOSTS_FOR_ALL_PAIRS:
-        return list(conns), []
-    position = {name: number for number, name in enumerate(nodes)}
-    with_tls = [
-        conn for conn in conns if (position[conn.target] - position[conn.source]) % len(nodes) <= WITNESSES
-    ]
+    """Split the connections into those to test over TLS, and the rest."""
+    with_tls = [conn for conn in conns if is_witness(conn.source, conn.target, nodes)]
     chosen = set(with_tls)
     return with_tls, [conn for conn in conns if conn not in chosen]
+
+
+def is_witness(source: str, target: str, nodes: Sequence[str]) -> bool:
+    """Whether to test this pair in full. In a very large cluster, only a node itself and a few before it test that node."""
+    distance = (nodes.index(target) - nodes.index(source)) % len(nodes)
+    return len(nodes) <= MAX_HOSTS_FOR_ALL_PAIRS or distance <= WITNESSES

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
+from ...pki.authority import Credential
 from ...pki.inspect import Leaf
 from ...pki.profiles import Address
 from ..diagnosis.log_reader import LogComplaint
@@ -40,6 +41,8 @@ class MemberFacts:
     """The certificates of each file, by its path. The entry is empty if we cannot parse one of them."""
     key_fits: Mapping[str, bool | None] = field(default_factory=dict)
     """Whether each key that was read matches its certificate, by the key's flag. None if the key is unusable."""
+    peer_credential: Credential | None = field(default=None, repr=False)
+    """The certificate with which it connects to its peers, if we have its key."""
     member_list: tuple[Member, ...] = ()
     """The member list in its data; empty if it could not be asked."""
     complaints: tuple[LogComplaint, ...] = ()

@@ -5,9 +5,9 @@ Connections go only to the inventory's hosts. The keys of an attached member are
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import ExitStack, suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes
 
@@ -34,7 +34,7 @@ from ..state import HostState
 from . import bash_dial, firewall, host_facts, routes
 from .as_etcd import opens_for_etcd
 from .attempt import Destination, Reach, Reply, TimeLimits, connect
-from .connections import DIAL_SECONDS, MAX_HOSTS_FOR_ALL_PAIRS, WITNESSES, Connection
+from .connections import DIAL_SECONDS, Connection, is_witness
 from .evidence import SYSTEM_CAS, Attempt, Bundles, ConnectionEvidence, MemberFacts, Path
 from .routes import IpRoute, Routes
 from .setup import MemberSetup, Port, Subject
@@ -46,45 +46,31 @@ LIMITS_IF_UNHEALTHY = TimeLimits(dial=1.2, answer=DIAL_SECONDS)
 """The limits for an unhealthy member, which may never answer. A healthy one gets longer: a timeout blocks its restart."""
 
 
-@dataclass(frozen=True)
-class _Reading:
-    """A member, and the certificate with which it connects to its peers, if we have its key."""
-
-    facts: MemberFacts
-    peer: Credential | None
-
-
 def gather(
     fleet: Fleet, members: Sequence[Subject], outsiders: Sequence[Subject], sides: Collection[Port]
 ) -> ConnectionEvidence:
     """Test the connections to the ports in `sides`. The `outsiders` have another cluster's data, and are only read."""
     subjects = {subject.host.name: subject for subject in (*members, *outsiders)}
-    readings, failed = split_answers(fleet.spread(subjects, _read_member, HOSTS), "test the connections")
-    facts = {name: reading.facts for name, reading in readings.items()}
+    facts, failed = split_answers(fleet.spread(subjects, _read_member, HOSTS), "test the connections")
     outside = tuple(facts.pop(subject.host.name) for subject in outsiders if subject.host.name in facts)
     untested = {name: message_without_host(name, problem) for name, problem in failed.items()}
     evidence = ConnectionEvidence(facts, outsiders=outside, untested=untested)
-    paths = [path for path in _paths_to_test(evidence) if path.side in sides]
-    attempts = _recheck_relayed(fleet, evidence, _try_all(fleet, evidence, readings, paths))
+    paths = [
+        path
+        for path in evidence.paths()
+        if path.side in sides and is_witness(path.source, path.target, list(facts))
+    ]
+    attempts = _recheck_relayed(fleet, evidence, _try_all(fleet, evidence, paths))
     attempts = _without_exited(fleet, evidence, attempts)
     blocked = [attempt.path for attempt in attempts if attempt.is_blocked]
     ends = [end for path in blocked for end in (path.source, path.target)]
     return replace(evidence, attempts=attempts, rules=firewall.read_rules(fleet, ends) if ends else {})
 
 
-def _paths_to_test(evidence: ConnectionEvidence) -> Iterator[Path]:
-    """List the paths to test. Their number grows with the square, so a very large cluster tests only a few neighbours."""
-    position = {name: number for number, name in enumerate(evidence.members)}
-    for path in evidence.paths():
-        distance = (position[path.target] - position[path.source]) % len(position)
-        if len(position) <= MAX_HOSTS_FOR_ALL_PAIRS or distance <= WITNESSES:
-            yield path
-
-
 # -- one host --------------------------------------------------------------------------------
 
 
-def _read_member(subject: Subject) -> _Reading:
+def _read_member(subject: Subject) -> MemberFacts:
     """Read a member's host, log, certificates and keys in parallel, and then its member list if that is unknown."""
     host = subject.host
     observed = subject.observed
@@ -110,12 +96,11 @@ def _read_member(subject: Subject) -> _Reading:
         if paths.get(flag) in bundles and key_flag in keys
     }
     key_fits = {flag: file.has_key(key) if key else None for flag, (file, key) in files_and_keys.items()}
-    facts = replace(facts, key_fits=key_fits)
-    peer = _peer_credential(facts, files_and_keys)
+    facts = replace(facts, key_fits=key_fits, peer_credential=_peer_credential(facts, files_and_keys))
     member_list = observed.members or observed.own_members
     if not (member_list or subject.was_asked):
-        member_list = _ask_own_port(host, facts, peer)
-    return _Reading(replace(facts, member_list=member_list), peer)
+        member_list = _ask_own_port(host, facts)
+    return replace(facts, member_list=member_list)
 
 
 def _read_certificates(host: Host, setup: MemberSetup, paths: Collection[str]) -> dict[str, CertificateFile]:
@@ -169,7 +154,7 @@ def _peer_credential(
     return file.with_key(key) if key and file.has_key(key) else None
 
 
-def _ask_own_port(host: Host, member: MemberFacts, peer: Credential | None) -> tuple[Member, ...]:
+def _ask_own_port(host: Host, member: MemberFacts) -> tuple[Member, ...]:
     """Ask an unready member for its member list. Avoid the loopback: the certificate must name our source address."""
     urls = member.setup.urls(Port.PEER.listen)
     if not (urls and member.runs) or member.setup.has_own_network:
@@ -180,15 +165,13 @@ def _ask_own_port(host: Host, member: MemberFacts, peer: Credential | None) -> t
     address = next(iter(own), "") if url.is_everywhere else url.host
     if address not in (*own, "127.0.0.1", "localhost", "::1"):  # connect only to this host
         return ()
-    return ask_own_list(host, url, address, peer)
+    return ask_own_list(host, url, address, member.peer_credential)
 
 
 # -- the connections -------------------------------------------------------------------------
 
 
-def _try_all(
-    fleet: Fleet, evidence: ConnectionEvidence, readings: Mapping[str, _Reading], paths: Sequence[Path]
-) -> tuple[Attempt, ...]:
+def _try_all(fleet: Fleet, evidence: ConnectionEvidence, paths: Sequence[Path]) -> tuple[Attempt, ...]:
     url_hosts_by_source: dict[str, set[str]] = {}
     for path in paths:
         url_hosts_by_source.setdefault(path.source, set()).add(path.url.host)
@@ -204,7 +187,7 @@ def _try_all(
             resolved = looking_up[path.source].result()
         except Problem as problem:
             return Attempt(path, None, Reply(Reach.UNTRIED, message_without_host(path.source, problem)))
-        attempt = _try_path(fleet.hosts[path.source], evidence, path, resolved, readings[path.source].peer)
+        attempt = _try_path(fleet.hosts[path.source], evidence, path, resolved)
         return _repeat_if_blocked(fleet, evidence, attempt)
 
     answers = fleet.spread({str(number): path for number, path in enumerate(paths)}, try_one, HOSTS)
@@ -212,9 +195,7 @@ def _try_all(
     return tuple(attempts.values())
 
 
-def _try_path(
-    host: Host, evidence: ConnectionEvidence, path: Path, resolved: Routes, peer: Credential | None
-) -> Attempt:
+def _try_path(host: Host, evidence: ConnectionEvidence, path: Path, resolved: Routes) -> Attempt:
     source = evidence.members[path.source]
     target = evidence.members[path.target]
     route = _route_to(target, resolved[path.url.host])
@@ -225,7 +206,7 @@ def _try_path(
         return Attempt(path, None, Reply(Reach.UNTRIED, "the name does not resolve"), unresolved=True)
     if not _leads_to(evidence, path, route):
         return Attempt(path, route, Reply(Reach.UNTRIED, f"{route.address} is no address of {path.target}"))
-    own = peer if path.side is Port.PEER else target.setup.client_credential
+    own = source.peer_credential if path.side is Port.PEER else target.setup.client_credential
     reply = connect(host, path.side, path.url, str(route.address), own, limits=_limits_for(target))
     if reply.outcome is Reach.CLOSED and path.side is Port.PEER and source.setup.chooses_source_address:
         reply = Reply(Reach.UNTRIED, "etcd connects from another address than we can")
@@ -290,7 +271,7 @@ def _without_exited(
 
     def has_exited(member: MemberFacts) -> bool:
         before = {listener for listener in member.host.listeners or () if listener.is_etcd}
-        now = host_facts.ask(fleet.hosts[member.node], member.setup, ()).listeners or ()  # no files needed
+        now = host_facts.ask(fleet.hosts[member.node], member.setup).listeners or ()
         return not before.issubset(now)
 
     answers = fleet.spread({name: evidence.members[name] for name in refusing}, has_exited, HOSTS)

@@ -6,6 +6,7 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from typing import Literal
 
 from ... import scripts
@@ -14,6 +15,7 @@ from ...remote.host import Command, Host
 from ...values import untrusted
 from ..diagnosis.next_start import Limit, read_next_start
 from ..host.addresses import HostNetwork, read_network
+from ..host.owners_files import ROOT
 from .setup import MemberSetup
 from .sockets import as_address
 
@@ -53,6 +55,7 @@ class FileState:
 class HostFacts:
     """The output of `connectivity/host.sh`."""
 
+    now: datetime = field(default_factory=lambda: datetime.now(UTC))  # by the host's clock
     network: HostNetwork = field(default_factory=HostNetwork)
     listeners: tuple[ListeningSocket, ...] | None = None
     """None if the host cannot tell."""
@@ -78,14 +81,12 @@ class HostFacts:
         return frozenset(address for address in own if not (address.is_loopback or address.is_link_local))
 
 
-def ask(host: Host, setup: MemberSetup, paths: Sequence[str]) -> HostFacts:
-    values = (
-        *setup.reader.arguments,
-        setup.runner.service,
-        setup.flags.get("data-dir", ""),
-        setup.former_data_dir,
-        *paths,
-    )
+def ask(host: Host, setup: MemberSetup | None = None, paths: Sequence[str] = ()) -> HostFacts:
+    """Read a host. Without a member's `setup`, read only its clock, addresses and sockets."""
+    values: Sequence[str] = (*ROOT.arguments, "", "", "")
+    if setup:
+        directories = (setup.flags.get("data-dir", ""), setup.former_data_dir)
+        values = (*setup.reader.arguments, setup.runner.service, *directories, *paths)
     command = Command(
         scripts.load("connectivity/host"), values, "look at etcd's ports", writes=False, timeout=15
     )
@@ -98,7 +99,9 @@ def parse(output: str, paths: Sequence[str]) -> HostFacts:
     numbers = [int(line) for line in sections.get("files", ()) if re.fullmatch("[0-9]{1,12}", line)]
     open_files, file_limit = numbers if len(numbers) == 2 else (0, 0)
     proxies = (untrusted.name_and_value(untrusted.line(line)) for line in sections.get("proxies", ()))
+    clock = untrusted.seconds("".join(sections.get("clock", ())))
     return HostFacts(
+        now=datetime.fromtimestamp(clock, UTC) if clock else datetime.now(UTC),
         network=read_network(sections.get("network", ())),
         listeners=tuple(_listeners(sections["listeners"])) if "listeners" in sections else None,
         connections=_connections(sections.get("connections", ())),

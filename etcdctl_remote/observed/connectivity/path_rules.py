@@ -19,7 +19,6 @@ from .evidence import Attempt, ConnectionEvidence, MemberFacts
 from .host_facts import ListeningSocket
 from .routes import proxy_variable
 from .setup import Port, Url
-from .sockets import as_address
 
 RESERVED_FILES = 150
 """The file descriptors that etcd keeps for itself. Only the rest are available for clients."""
@@ -182,7 +181,7 @@ def _listener_fault(hop: Hop) -> Finding | None:
     has_opened_ports = any(listener.is_etcd for listener in listeners)
     if hop.attempt.reply.outcome is Reach.UNTRIED or setup.has_own_network or not has_opened_ports:
         return None
-    listen_urls = [url for url in setup.urls(hop.side.listen) if _listen_url_fits(url, hop)]
+    listen_urls = _listen_urls(hop)
     if listen_urls and hop.listener and hop.listener.is_etcd:
         return None
     place = setup.place(hop.side.listen)
@@ -200,11 +199,14 @@ def _listener_fault(hop: Hop) -> Finding | None:
     return hop.cause(target, hop.side.listen, problem, edit(target, fix), Trait.NEEDS_RESTART)
 
 
-def _listen_url_fits(listening: Url, hop: Hop) -> bool:
-    address = hop.attempt.address
-    names_it = as_address(listening.host) == address or listening.host == hop.url.host
-    same_place = listening.is_everywhere or names_it or (hop.is_translated and not listening.is_local)
-    return same_place and (listening.scheme, listening.port) == (hop.url.scheme, hop.url.port)
+def _listen_urls(hop: Hop) -> list[Url]:
+    """Select the target's listen URLs that fit the connection. Behind NAT, any address but a local one may."""
+    return [
+        url
+        for url in hop.target.setup.urls(hop.side.listen)
+        if (url.scheme, url.port) == (hop.url.scheme, hop.url.port)
+        and (url.takes(hop.url, hop.attempt.address) or (hop.is_translated and not url.is_local))
+    ]
 
 
 def _route_fault(hop: Hop) -> Finding | None:
@@ -246,9 +248,7 @@ def _answer_fault(hop: Hop) -> Finding | None:
 def is_blocked(hop: Hop) -> bool:
     """Whether only a firewall can be the cause: the port is open, but the connection does not reach it."""
     if hop.target.host.listeners is None:  # without `ss`, only the settings of the running etcd tell
-        return hop.attempt.is_blocked and any(
-            _listen_url_fits(url, hop) for url in hop.target.setup.urls(hop.side.listen)
-        )
+        return hop.attempt.is_blocked and bool(_listen_urls(hop))
     return hop.attempt.is_blocked and hop.listener is not None
 
 

@@ -11,6 +11,7 @@ from ...desired.inventory.model import NodeSpec
 from ...desired.inventory.model import url as spelled_url
 from ...desired.layout import Layout
 from ...pki.authority import Credential
+from ...pki.profiles import Address
 from ...remote.host import Host
 from ...remote.runners import OUR_UNIT, Runner
 from ...values import untrusted
@@ -50,6 +51,12 @@ class Url:
         """Whether a connection to it stays on the host that makes it."""
         address = as_address(self.host)
         return self.host == "localhost" or self.is_everywhere or (address is not None and address.is_loopback)
+
+    def takes(self, url: Url, address: Address | None) -> bool:
+        """Whether a listener at this URL gets the connection to `url`, which leads to `address`. The scheme is ignored."""
+        return self.port == url.port and (
+            self.is_everywhere or self.host == url.host or as_address(self.host) == address
+        )
 
 
 def urls_in(*texts: str) -> tuple[Url, ...]:

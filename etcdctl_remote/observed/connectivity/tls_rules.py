@@ -18,7 +18,15 @@ from ...values.basis import Basis
 from ...values.finding import Finding, Trait
 from ...values.fix import Fix, by_hand, run, see, steps
 from ...values.quantities import join_words
-from ..certificates.verification import Bundle, anchors, has_namesake, usable_as, usual_bundle, valid_for
+from ..certificates.verification import (
+    Bundle,
+    anchors,
+    has_namesake,
+    outside_dates,
+    usable_as,
+    usual_bundle,
+    valid_for,
+)
 from . import differences
 from .attempt import Reach
 from .cause import at, edit
@@ -237,14 +245,10 @@ def _date_fault(check: _Check) -> Finding | None:
     verifier = check.verifier
     now = datetime.fromtimestamp(verifier.observed.clock, UTC)
     clock = f"the clock of {verifier.node} shows {now:%Y-%m-%d %H:%M} UTC"
-    fix = _advise_renewal(check.path)
     leaf = check.chain[0]
-    if now < leaf.not_before:
-        problem = f"is valid only from {leaf.not_before:%Y-%m-%d %H:%M} UTC, and {clock}"
-        return check.cause(problem, fix)
-    if leaf.not_after < now:
-        problem = f"expired on {leaf.not_after:%Y-%m-%d %H:%M} UTC, and {clock}"
-        return check.cause(problem, fix, code="certificate-expired")
+    if dates := outside_dates(leaf, now):
+        code = "certificate-expired" if leaf.not_after < now else "wrong-certificate"
+        return check.cause(f"{dates}, and {clock}", _advise_renewal(check.path), code)
     flag = check.side.flag("trusted-ca-file")
     cas = anchors(check.chain, verifier.certificates(flag))
     if cas and (end := max(ca.not_after for ca in cas)) < now:
@@ -289,11 +293,6 @@ def _url_leads_to(evidence: ConnectionEvidence, member: MemberFacts, url: Url) -
 
 def rejection(evidence: ConnectionEvidence, attempt: Attempt) -> Finding | None:
     """Explain why the target has ended a TLS connection, for reasons that the certificate files do not show."""
-    cause = _explain_rejection(evidence, attempt)
-    return cause and replace(cause, basis=Basis.SEEN)
-
-
-def _explain_rejection(evidence: ConnectionEvidence, attempt: Attempt) -> Finding | None:
     path = attempt.path
     source = evidence.members[path.source]
     target = evidence.members[path.target]
@@ -344,7 +343,7 @@ def _source_address_fault(source: MemberFacts, target: MemberFacts, attempt: Att
         )
         fix = f"issue {check.path} again with that address"
     if_ours = by_hand("add that address to the node's `names` in the inventory").then(run("deploy"))
-    return replace(check.cause(problem, fix), fix=edit(source, fix, if_ours))
+    return replace(check.cause(problem, fix), fix=edit(source, fix, if_ours), basis=Basis.SEEN)
 
 
 def _changed_since_start(member: MemberFacts, flag: str) -> bool:

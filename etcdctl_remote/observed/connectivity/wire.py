@@ -41,26 +41,8 @@ def probe_ports(cluster: ClusterSpec, generation: Generation | None, host: Host)
 
     Never raises: the result contains any error.
     """
-    node = cluster.node(host.name)
-    as_client = credential_to_present(generation, (node.name, Kind.CLIENT))
-    as_peer = credential_to_present(generation, (node.name, Kind.PEER))
-    peer_request = start_in_background(
-        request_port,
-        host,
-        node.bind_address,
-        cluster.ports.peer,
-        as_peer,
-        path="/version",
-        plain=cluster.tls.plain_peers,
-    )
-    client, metrics = request_port(
-        host,
-        node.bind_address,
-        cluster.ports.client,
-        as_client,
-        path="/metrics",
-        plain=cluster.tls.plain_clients,
-    )
+    peer_request = start_in_background(_ask_versions, cluster, generation, host)
+    client, metrics = _ask_metrics(cluster, generation, host)
     peer, versions = peer_request.result()
     return Wire(
         client,
@@ -73,18 +55,24 @@ def probe_ports(cluster: ClusterSpec, generation: Generation | None, host: Host)
 
 def links(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wire:
     """Ask a member only which peers it is connected to. That takes one connection, to its client port."""
-    node = cluster.node(host.name)
-    credential = credential_to_present(generation, (node.name, Kind.CLIENT))
-    client, metrics = request_port(
-        host,
-        node.bind_address,
-        cluster.ports.client,
-        credential,
-        path="/metrics",
-        seconds=LINK_SECONDS,
-        plain=cluster.tls.plain_clients,
-    )
+    client, metrics = _ask_metrics(cluster, generation, host, LINK_SECONDS)
     return Wire(client, Served(error="no connection was tried"), active_peers(metrics))
+
+
+def _ask_metrics(
+    cluster: ClusterSpec, generation: Generation | None, host: Host, seconds: float | None = None
+) -> tuple[Served, str]:
+    address = cluster.node(host.name).bind_address
+    own = credential_to_present(generation, (host.name, Kind.CLIENT))
+    return request_port(
+        host, address, cluster.ports.client, own, "/metrics", seconds, plain=cluster.tls.plain_clients
+    )
+
+
+def _ask_versions(cluster: ClusterSpec, generation: Generation | None, host: Host) -> tuple[Served, str]:
+    address = cluster.node(host.name).bind_address
+    own = credential_to_present(generation, (host.name, Kind.PEER))
+    return request_port(host, address, cluster.ports.peer, own, "/version", plain=cluster.tls.plain_peers)
 
 
 def credential_to_present(generation: Generation | None, slot: Slot) -> Credential | None:
@@ -137,15 +125,8 @@ def request_peer_url(
 ) -> tuple[Served, str]:
     """Connect to a peer URL from `host` with `own`; return the certificate and the response to a GET."""
     parts = urlsplit(url)
-    return request_port(
-        host,
-        parts.hostname or "",
-        parts.port or 2380,
-        own,
-        path=path,
-        seconds=seconds,
-        plain=parts.scheme == "http",
-    )
+    plain = parts.scheme == "http"
+    return request_port(host, parts.hostname or "", parts.port or 2380, own, path, seconds, plain=plain)
 
 
 def responds(host: Host, peer_url: str, own: Credential | None, seconds: float) -> bool:

@@ -3,54 +3,76 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from ...values.basis import UNCONFIRMED, Basis
 from ...values.finding import Finding, Layer, Trait
 from ...values.fix import Fix, by_hand
 from ...values.quantities import join_words, pluralize
-from ..diagnosis.remedies import Wording
+from ..diagnosis.remedies import OURS, Wording
 from .attempt import Reach
 from .cause import DATA_DIR
 from .evidence import ConnectionEvidence
 from .setup import Port
 
 
-def findings(evidence: ConnectionEvidence, causes: Iterable[Finding], wording: Wording) -> Iterator[Finding]:
-    """Yield one finding for each cause, which names all nodes that have it."""
-    groups: dict[tuple[str, str, Fix], list[Finding]] = {}
-    for cause in causes:
-        groups.setdefault((cause.code, cause.topic, cause.fix), []).append(cause)
-    first_closed = next((group for group in groups.values() if group[0].code == "client-port-closed"), None)
-    for group in groups.values():
-        if group is first_closed:  # one summary comes before the findings about closed client ports
-            yield replace(_closed_ports(evidence), layer=group[0].layer)
-        yield merged(evidence, group, wording)
+@dataclass(frozen=True)
+class Connectivity:
+    """What a test has seen, and the causes that it has found."""
 
+    evidence: ConnectionEvidence
+    causes: tuple[Finding, ...]
+    wording: Wording = OURS  # how advice is phrased for this kind of installation
 
-def merged(evidence: ConnectionEvidence, group: Sequence[Finding], wording: Wording) -> Finding:
-    """Describe a cause that several nodes may share, in the words for the first node."""
-    first, *rest = group
-    basis = next((cause.basis for cause in group if cause.basis.is_decisive), Basis.INFERRED)
-    same = f"It is the same on {join_words(cause.node for cause in rest)}" if rest else ""
-    return replace(
-        first,
-        fix=_with_restart(evidence, group, wording),
-        details=tuple(filter(None, (*first.details, same, "" if basis.is_decisive else UNCONFIRMED))),
-        nodes=tuple(dict.fromkeys(cause.node for cause in group)),
-        basis=basis,
-        explains=frozenset().union(*(cause.explains for cause in group)),
-    )
+    @property
+    def summary(self) -> str:
+        """How many peer connections work, and what was not tested."""
+        gaps = "; ".join(_describe_untested(self.evidence))
+        tested = f"tested for a restart: {_count_working(self.evidence, Port.PEER)} work"
+        return f"{tested}. Not tested: {gaps}" if gaps else tested
 
+    def findings(self, causes: Iterable[Finding]) -> Iterator[Finding]:
+        """Describe each of these causes once, with all its nodes and its whole fix."""
+        groups: dict[tuple[str, str, Fix], list[Finding]] = {}
+        for cause in causes:
+            groups.setdefault((cause.code, cause.topic, cause.fix), []).append(cause)
+        first_closed = next(
+            (group for group in groups.values() if group[0].code == "client-port-closed"), None
+        )
+        for group in groups.values():
+            if group is first_closed:  # one summary comes before the findings about closed client ports
+                yield replace(_closed_ports(self.evidence), layer=group[0].layer)
+            yield self._merged(group)
 
-def _with_restart(evidence: ConnectionEvidence, group: Sequence[Finding], wording: Wording) -> Fix:
-    first, *rest = group
-    if not first.has(Trait.NEEDS_RESTART) or first.fix.has_task("deploy"):
-        return first.fix
-    members = [evidence.members[cause.node] for cause in group if cause.node in evidence.members]
-    can_restart = all(member.runs and first.topic != DATA_DIR for member in members)
-    node = "" if rest else first.node
-    return first.fix.then(wording.restart(node) if can_restart else wording.start(node))
+    def by_node(self, causes: Iterable[Finding]) -> dict[str, str]:
+        """Describe these causes, grouped by node."""
+        sentences: dict[str, list[str]] = {}
+        for cause in causes:
+            sentences.setdefault(cause.node, []).append(self._merged([cause]).sentence_beside(cause.node))
+        return {node: "; ".join(sentences[node]) for node in sorted(sentences)}
+
+    def _merged(self, group: Sequence[Finding]) -> Finding:
+        """Describe a cause that several nodes may share, in the words for the first node."""
+        first, *rest = group
+        basis = next((cause.basis for cause in group if cause.basis.is_decisive), Basis.INFERRED)
+        same = f"It is the same on {join_words(cause.node for cause in rest)}" if rest else ""
+        return replace(
+            first,
+            fix=self._with_restart(group),
+            details=tuple(filter(None, (*first.details, same, "" if basis.is_decisive else UNCONFIRMED))),
+            nodes=tuple(dict.fromkeys(cause.node for cause in group)),
+            basis=basis,
+            explains=frozenset().union(*(cause.explains for cause in group)),
+        )
+
+    def _with_restart(self, group: Sequence[Finding]) -> Fix:
+        first, *rest = group
+        if not first.has(Trait.NEEDS_RESTART) or first.fix.has_task("deploy"):
+            return first.fix
+        members = filter(None, (self.evidence.members.get(cause.node) for cause in group))
+        can_restart = all(member.runs and first.topic != DATA_DIR for member in members)
+        node = "" if rest else first.node
+        return first.fix.then(self.wording.restart(node) if can_restart else self.wording.start(node))
 
 
 def _closed_ports(evidence: ConnectionEvidence) -> Finding:
@@ -72,13 +94,6 @@ def without_cause(evidence: ConnectionEvidence, nodes: Collection[str]) -> Findi
         details.append(f"Not tested: {'; '.join(gaps)}")
     problem = f"no certain cause was found for {join_words(nodes)}"
     return Finding("no-cause-found", problem, details=tuple(details), nodes=tuple(nodes), layer=Layer.WARNING)
-
-
-def summary(evidence: ConnectionEvidence) -> str:
-    """Say how many peer connections work, and what was not tested."""
-    gaps = "; ".join(_describe_untested(evidence))
-    tested = f"tested for a restart: {_count_working(evidence, Port.PEER)} work"
-    return f"{tested}. Not tested: {gaps}" if gaps else tested
 
 
 def _describe_tested(evidence: ConnectionEvidence) -> str:

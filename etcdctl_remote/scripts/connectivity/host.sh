@@ -1,5 +1,5 @@
 #!/bin/sh
-# Print what decides whether others can connect to a member: addresses, listeners, limits, proxies and files.
+# Print what decides whether others can connect to a member: clock, addresses, listeners, limits, proxies and files.
 # Arguments: $1 etcd's `USER[:GROUP]...`; $2 its process id, or 0; $3 its unit, or nothing; $4 its data directory; $5 the
 # one that it had before, or nothing; then its certificates and keys.
 # Writes: nothing.
@@ -51,6 +51,8 @@ service=$3
 data=$4
 former_data=$5
 shift 5
+section clock
+date +%s
 section network
 ip -o addr show
 cat /proc/sys/net/ipv[46]/ip_nonlocal_bind

@@ -7,7 +7,6 @@ otherwise it is only a warning.
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import UTC, datetime
 
 import pytest
 
@@ -63,9 +62,7 @@ def try_endpoint(url, **options):
         setup, urls_in("https://10.0.0.1:2379"), host=facts("10.0.0.1", listening_on=(2379, 2380, 8443))
     )
     # The fleet only provides the threads in which the endpoints are tried, so it needs no hosts.
-    source = ApplicationHost(
-        host, facts("10.0.0.21", listening_on=(4001,)), datetime.now(UTC), "prod", [member], Fleet({})
-    )
+    source = ApplicationHost(host, facts("10.0.0.21", listening_on=(4001,)), "prod", [member], Fleet({}))
     setting = Setting("hosts", "p.yml:1")
     (trial,) = source.follow([ClientEndpoint(*urls_in(url), setting, setting)], **options)
     return trial.fault, host.dialled
@@ -121,10 +118,10 @@ def test_a_member_is_tried_at_the_address_of_its_name():
     assert (fault.code, dialled) == ("client-port-closed", ["10.0.0.1:2379"])
 
 
-@runs("applications/host")
+@runs("connectivity/host")
 def test_the_host_tells_its_clock_and_listeners(tmp_path):
     programs = Programs(tmp_path)
     programs.add("date", "echo 1000000000")  # a time in 2001
     programs.add("ss", "echo 'LISTEN 0 1 127.0.0.1:2379 *:*'")
-    host = ApplicationHost.read(LocalHost("db1", programs.path), "prod", [], Fleet({}))
-    assert (host.now.year, [each.port for each in host.facts.listeners]) == (2001, [2379])
+    seen = host_facts.ask(LocalHost("db1", programs.path))
+    assert (seen.now.year, [each.port for each in seen.listeners]) == (2001, [2379])

@@ -7,7 +7,6 @@ the JSON gateway, and v2.
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import UTC, datetime
 
 import pytest
 from cryptography import x509
@@ -15,7 +14,7 @@ from cryptography import x509
 from etcdctl_remote.features.applications.client_port import Api, ApiAnswer, ApiState, ClientPort
 from etcdctl_remote.features.applications.endpoints import ApplicationHost
 from etcdctl_remote.features.applications.members import MemberDemands
-from etcdctl_remote.features.applications.rules import ApplicationAccess, ReachedMember
+from etcdctl_remote.features.applications.rules import ApplicationAccess
 from etcdctl_remote.features.applications.settings import EtcdSettings, Setting
 from etcdctl_remote.features.applications.tls_files import ClientTlsFiles
 from etcdctl_remote.observed.certificates.pem_files import parse_bundle
@@ -62,7 +61,7 @@ def first_fault(*members, chain=None, trusted=CA, users=None, **changes):
     }
     settings = replace(EtcdSettings("app", Api.GRPC, urls=(URL,), **file_settings), **changes)
     members = members or (member(),)
-    host = ApplicationHost(None, HostFacts(), datetime.now(UTC), "prod", members, Fleet({}))
+    host = ApplicationHost(None, HostFacts(), "prod", members, Fleet({}))
     tls = ClientTlsFiles(
         fault=None,
         trusted=bundle(trusted),
@@ -71,9 +70,7 @@ def first_fault(*members, chain=None, trusted=CA, users=None, **changes):
         key_was_compared=True,
         is_always_loaded=False,
     )
-    return ApplicationAccess(
-        settings, tls, ReachedMember(host, URL, members[0], members[0].port), users
-    ).first_fault()
+    return ApplicationAccess(host, URL, members[0], members[0].port, settings, tls, users).first_fault()
 
 
 def test_fitting_settings_have_no_fault():

@@ -139,7 +139,8 @@ class Cluster:
     def advice(self):
         evidence = self.evidence()
         hosts = tuple(member.observed for member in evidence.members.values())
-        findings = wording.findings(evidence, find_causes(evidence), AttachedWording(hosts))
+        test = wording.Connectivity(evidence, tuple(find_causes(evidence)), AttachedWording(hosts))
+        findings = test.findings(test.causes)
         return [finding.sentence for finding in findings]
 
     def _with_listeners(self, member):

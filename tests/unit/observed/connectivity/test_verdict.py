@@ -16,7 +16,6 @@ from itertools import permutations
 
 import pytest
 
-from etcdctl_remote.engine.session.connectivity import Connectivity
 from etcdctl_remote.features.status import connection_causes
 from etcdctl_remote.observed.connectivity import firewall, wording
 from etcdctl_remote.observed.connectivity.attempt import Reach
@@ -26,6 +25,7 @@ from etcdctl_remote.observed.connectivity.routes import IpRoute
 from etcdctl_remote.observed.connectivity.setup import Port
 from etcdctl_remote.observed.connectivity.sockets import as_address
 from etcdctl_remote.observed.connectivity.verdict import find_causes
+from etcdctl_remote.observed.connectivity.wording import Connectivity
 from etcdctl_remote.observed.diagnosis.log_patterns import Topic
 from etcdctl_remote.observed.diagnosis.next_start import Limit
 from etcdctl_remote.observed.state import Data

@@ -18,11 +18,12 @@ from etcdctl_remote.engine.rollout.trials.peer_links import (
     refuse_unreachable_peers,
 )
 from etcdctl_remote.engine.session import connectivity
-from etcdctl_remote.engine.session.connectivity import Connectivity
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.features.adoption.steps import GiveBack, TakeOver
 from etcdctl_remote.features.upkeep.steps.reboot import StopForReboot
+from etcdctl_remote.observed.connectivity.evidence import ConnectionEvidence
+from etcdctl_remote.observed.connectivity.wording import Connectivity
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.member.member_state import Endpoint, Member
 from etcdctl_remote.observed.state import ClusterState, HostState
@@ -111,7 +112,9 @@ def session_with_cause(monkeypatch, basis):
         topic="port",
         victims=frozenset({"n1"}),
     )
-    monkeypatch.setattr(connectivity, "follow_connections", lambda *_, sides: Connectivity(causes=(cause,)))
+    monkeypatch.setattr(
+        connectivity, "follow_connections", lambda *_, sides: Connectivity(ConnectionEvidence({}), (cause,))
+    )
     warnings = []
     return replace(fake_session(CannedHost("n1")), ui=UserInterface(warn=warnings.append)), warnings
 
