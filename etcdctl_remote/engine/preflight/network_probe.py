@@ -20,8 +20,7 @@ from http.client import RemoteDisconnected
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem
 from ...observed.certificates.tls import Contexts, contexts
-from ...observed.connectivity.as_etcd import opens_for_etcd
-from ...observed.connectivity.attempt import Destination, PortRequest, Reach, Reply, kept_open
+from ...observed.connectivity.attempt import Destination, PortRequest, Reach, Reply, kept_open, opens_for_etcd
 from ...observed.connectivity.bash_dial import dial, retry_with_bash, trial_from_bash
 from ...observed.connectivity.connections import DIAL_SECONDS, Connection, Trial, among, split
 from ...observed.host.owners_files import Reader

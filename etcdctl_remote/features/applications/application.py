@@ -16,7 +16,7 @@ from ...values.fix import on_host
 from ...values.quantities import seconds
 from . import api_server, patroni
 from .client_port import ApiState
-from .endpoints import ApplicationHost, ClientEndpoint, EndpointTrial
+from .endpoints import ApplicationHost, ClientEndpoint, ReachedMember
 from .files import ApplicationFiles
 from .programs import API_SERVER, PATRONI, FoundProgram
 from .rules import ApplicationAccess
@@ -82,32 +82,33 @@ class _Check:
 
     def _try_endpoints(self, endpoints: Sequence[ClientEndpoint], tls: ClientTlsFiles) -> ApplicationResult:
         program = self.files.program
-        trials = self.host.follow(endpoints, program.reader, has_own_network=program.has_own_network)
-        faults = [self._first_fault(trial, tls) for trial in trials]
-        usable = [trial for trial, fault in zip(trials, faults, strict=True) if not fault]
+        faults = []
+        usable = []
+        for url, outcome in self.host.follow(
+            endpoints, program.reader, has_own_network=program.has_own_network
+        ):
+            if fault := self._first_fault(url, outcome, tls):
+                faults.append((url, fault))
+            elif isinstance(outcome, ReachedMember):
+                usable.append(outcome)
         return ApplicationResult(
             self.settings.application,
             program.origin,
             program.is_running,
-            faults=[
-                (trial.endpoint.url, fault) for trial, fault in zip(trials, faults, strict=True) if fault
-            ],
-            usable=[trial.member.node for trial in usable if trial.member],
-            fails=bool(trials) and all(fault and fault.basis.is_decisive for fault in faults),
+            faults,
+            usable=[reached.member.node for reached in usable],
+            fails=bool(faults) and not usable and all(fault.basis.is_decisive for _, fault in faults),
             tried=[endpoint.url for endpoint in endpoints],
             untried=list(self._list_untried(usable, tls)),
         )
 
-    def _first_fault(self, trial: EndpointTrial, tls: ClientTlsFiles) -> Finding | None:
-        url = trial.endpoint.url
+    def _first_fault(self, url: Url, outcome: ReachedMember | Finding, tls: ClientTlsFiles) -> Finding | None:
         if variable := self.settings.proxy_variable_for(url):
             return self._through_proxy(variable)
-        if trial.member is None:
-            if trial.fault and not trial.fault.basis.is_decisive:  # prefer a bad TLS file to a mere guess
-                return tls.fault_at(url) or trial.fault
-            return trial.fault
+        if isinstance(outcome, Finding):  # a bad TLS file is preferred to a mere guess
+            return outcome if outcome.basis.is_decisive else tls.fault_at(url) or outcome
         return ApplicationAccess(
-            self.host, url, trial.member, trial.port, self.settings, tls, self.users
+            self.host, url, outcome.member, outcome.port, self.settings, tls, self.users
         ).first_fault()
 
     def _through_proxy(self, variable: str) -> Finding:
@@ -116,19 +117,19 @@ class _Check:
         setting = Setting(variable, self.files.program.place_of(variable))
         return client_fault("foreign-endpoint", problem, fix, setting, Basis.INFERRED)
 
-    def _list_untried(self, usable: Sequence[EndpointTrial], tls: ClientTlsFiles) -> Iterator[str]:
+    def _list_untried(self, usable: Sequence[ReachedMember], tls: ClientTlsFiles) -> Iterator[str]:
         """Name what the test did not cover at the endpoints without a fault."""
         settings = self.settings
         name = settings.application
         program = self.files.program
-        members = [trial.member for trial in usable if trial.member]
+        members = [reached.member for reached in usable]
         if program.is_edited:
             yield f"the edits of {program.origin} that systemd has not loaded"
         if program.has_sandbox:
             yield f"the sandbox of {program.origin}"
         if program.has_own_network:
             yield f"the way from the container of {name} to its host"
-        if any(trial.endpoint.url.has_tls for trial in usable):
+        if any(reached.url.has_tls for reached in usable):
             yield f"a handshake with {name}'s own key and TLS library"
             if settings.key.value and not tls.key_was_compared:
                 yield "whether that key fits its certificate, which needs openssl on the host"

@@ -15,10 +15,10 @@ from ...values.finding import Clue, Finding, Layer
 from ...values.fix import Fix
 from ...values.quantities import join_words
 from .application import ApplicationResult, check_application
-from .endpoints import ApplicationHost, EndpointTrial
+from .endpoints import ApplicationHost
 from .members import MemberDemands
 from .programs import FoundProgram, find_programs, in_use
-from .rules import ReachedMember
+from .rules import server_faults
 
 
 @dataclass(frozen=True)
@@ -43,17 +43,24 @@ def check_host(session: Session, members: Sequence[MemberDemands], ssh_host: Hos
     A failing advertised URL is only a warning, unless all fail and no application on the host names its own endpoints.
     """
     host = ApplicationHost(ssh_host, host_facts.ask(ssh_host), session.cluster.name, members, session.fleet)
-    trials = host.follow(host.advertised(public))  # `public` drops loopback URLs if there are others
-    faults = [(trial, _fault_for_any_client(host, trial)) for trial in trials]
-    reached = {trial.member.node: trial.endpoint.url for trial, fault in faults if trial.member and not fault}
+    reached = {}
+    failing_urls = []
+    for url, outcome in host.follow(
+        host.advertised(public)
+    ):  # `public` drops loopback URLs if there are others
+        if isinstance(outcome, Finding):
+            failing_urls.append((url, outcome))
+        elif fault := next(server_faults(outcome), None):
+            failing_urls.append((url, fault))
+        else:
+            reached[outcome.member.node] = url
     programs, untried = _find_programs(ssh_host)
     has_auth = programs and any(member.needs_login for member in members)
     users = ask_first_member(session, user_names) if has_auth else None
     results = [result for program in programs for result in check_application(host, program, users)]
     used_by_apps = {url for result in results for url in result.tried}
-    failing_urls = [(trial.endpoint.url, fault) for trial, fault in faults if fault]
     unreported = [(url, fault) for url, fault in failing_urls if url not in used_by_apps]
-    none_works = all(fault and fault.basis.is_decisive for _, fault in faults)
+    none_works = not reached and all(fault.basis.is_decisive for _, fault in failing_urls)
     findings = (
         *(finding for result in results for finding in _application_findings(host.name, result)),
         *_findings(host.name, unreported, fails=none_works and not used_by_apps),
@@ -61,12 +68,6 @@ def check_host(session: Session, members: Sequence[MemberDemands], ssh_host: Hos
     untried += [line for result in results for line in result.untried]
     addresses = set(map(str, host.facts.addresses))
     return HostReport(host.name, addresses, reached, results, findings, list(dict.fromkeys(untried)))
-
-
-def _fault_for_any_client(host: ApplicationHost, trial: EndpointTrial) -> Finding | None:
-    if trial.member is None:
-        return trial.fault
-    return next(ReachedMember(host, trial.endpoint.url, trial.member, trial.port).server_faults(), None)
 
 
 def _find_programs(host: Host) -> tuple[list[FoundProgram], list[str]]:

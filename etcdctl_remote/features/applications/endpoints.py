@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 from ... import scripts
+from ...observed.certificates.verification import Bundle
 from ...observed.connectivity import firewall, routes
-from ...observed.connectivity.as_etcd import opens_for_etcd
-from ...observed.connectivity.attempt import BLOCKED, Destination, Reach
+from ...observed.connectivity.attempt import BLOCKED, Destination, Reach, opens_for_etcd
 from ...observed.connectivity.host_facts import HostFacts
 from ...observed.connectivity.routes import IpRoute
 from ...observed.connectivity.setup import Port, Url
@@ -38,13 +38,18 @@ class ClientEndpoint:
 
 
 @dataclass(frozen=True)
-class EndpointTrial:
-    """How far a connection to an endpoint got. Without a fault, it has reached `member`."""
+class ReachedMember:
+    """A member at a URL, as an application's host has seen it."""
 
-    endpoint: ClientEndpoint
-    member: MemberDemands | None = None
-    port: ClientPort = field(default_factory=ClientPort)
-    fault: Finding | None = None
+    host: ApplicationHost
+    url: Url
+    member: MemberDemands
+    port: ClientPort
+
+    @property
+    def chain(self) -> Bundle:
+        """The certificates that the member showed at this URL. If we got none, those that it showed on its own host."""
+        return (self.port.greeting.chain or self.member.port.greeting.chain) if self.url.has_tls else ()
 
 
 @dataclass(frozen=True)
@@ -72,27 +77,26 @@ class ApplicationHost:
 
     def follow(
         self, endpoints: Sequence[ClientEndpoint], reader: Reader = ROOT, *, has_own_network: bool = False
-    ) -> list[EndpointTrial]:
-        """Try all endpoints at once, resolving names as `reader` does.
+    ) -> list[tuple[Url, ReachedMember | Finding]]:
+        """Try all endpoints at once, resolving names as `reader` does. Each leads to a member, or to a fault.
 
         With `has_own_network`, the application is in a container: its loopback is not the host's, and leads to no member.
         """
         routes_by_name = routes.ask(self.host, reader, sorted({endpoint.url.host for endpoint in endpoints}))
 
-        def follow_one(endpoint: ClientEndpoint) -> EndpointTrial:
+        def follow_one(endpoint: ClientEndpoint) -> ReachedMember | Finding:
             choices = routes_by_name[endpoint.url.host]
             for route in choices:
                 stays_in_container = has_own_network and _stays_on_host(route.address)
                 if not stays_in_container and (member := self._member_at(route)):
                     return _NetworkPath(self, endpoint, member, route, reader).follow()
-            fault = _not_a_member(self, endpoint) if has_own_network else self._dead_end(endpoint, choices)
-            return EndpointTrial(endpoint, fault=fault)
+            return _not_a_member(self, endpoint) if has_own_network else self._dead_end(endpoint, choices)
 
         numbered = {str(number): endpoint for number, endpoint in enumerate(endpoints)}
-        trials, problems = self.nodes.ask(numbered, follow_one, "try the endpoints")
+        outcomes, problems = self.nodes.ask(numbered, follow_one, "try the endpoints")
         if problems:
             raise next(iter(problems.values()))
-        return list(trials.values())
+        return [(numbered[number].url, outcome) for number, outcome in outcomes.items()]
 
     def _member_at(self, route: IpRoute) -> MemberDemands | None:
         """Find the member at an address.
@@ -145,10 +149,10 @@ class _NetworkPath:
     def url(self) -> Url:
         return self.endpoint.url
 
-    def follow(self) -> EndpointTrial:
+    def follow(self) -> ReachedMember | Finding:
         """Connect, unless the settings already show a fault: etcd would log a failure that looks like the application's."""
         if fault := self._other_port() or self._stopped_fault() or self._other_scheme() or self._no_route():
-            return EndpointTrial(self.endpoint, fault=fault)
+            return fault
         address = str(self.route.address)
         port = PortClient(self.source.host, self.url, address, self.member.setup.client_credential).ask_all()
         greeting = port.greeting
@@ -159,10 +163,10 @@ class _NetworkPath:
         if greeting.outcome in BLOCKED or is_unclear:
             # A firewall may treat the application's user differently, so try as that user.
             if not opens_for_etcd(self.source.host, self.reader, Destination(address, self.url.port)):
-                return EndpointTrial(self.endpoint, fault=self._blocked_fault(greeting.outcome))
+                return self._blocked_fault(greeting.outcome)
         elif greeting.outcome is Reach.SILENT:
-            return EndpointTrial(self.endpoint, fault=self._silence_fault())
-        return EndpointTrial(self.endpoint, self.member, port)
+            return self._silence_fault()
+        return ReachedMember(self.source, self.url, self.member, port)
 
     def _other_port(self) -> Finding | None:
         member = self.member

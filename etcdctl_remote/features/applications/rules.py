@@ -16,7 +16,6 @@ from ...observed.certificates.verification import (
     usable_as,
     valid_for,
 )
-from ...observed.connectivity.setup import Url
 from ...observed.connectivity.tls_rules import name_cas, quote_subject
 from ...pki.inspect import Leaf
 from ...values import untrusted
@@ -24,56 +23,37 @@ from ...values.basis import Basis
 from ...values.finding import Finding
 from ...values.fix import by_hand, run, see, steps, when
 from ...values.quantities import join_words
-from .client_port import Api, ApiState, ClientPort
-from .endpoints import ApplicationHost
+from .client_port import Api, ApiState
+from .endpoints import ReachedMember
 from .files import printable_path
-from .members import MemberDemands
 from .needs import advise_gateway
 from .settings import EtcdSettings, client_fault
 from .tls_files import ClientTlsFiles
 
 
-@dataclass(frozen=True)
-class ReachedMember:
-    """A member at a URL, as an application's host has seen it."""
-
-    host: ApplicationHost
-    url: Url
-    member: MemberDemands
-    port: ClientPort
-
-    @property
-    def chain(self) -> Bundle:
-        """The certificates that the member showed at this URL. If we got none, those that it showed on its own host."""
-        return (self.port.greeting.chain or self.member.port.greeting.chain) if self.url.has_tls else ()
-
-    def server_faults(self) -> Iterator[Finding]:
-        """Yield what every client rejects in the member's certificate, whichever CAs it trusts."""
-        node = self.member.node
-        now = self.host.facts.now
-        ours = self.member.setup.from_inventory
-        for leaf in self.chain[:1]:  # the member's own certificate, if we got one
-            if dates := outside_dates(leaf, now):
-                problem = f"the certificate of {node} {dates} by this host's clock, which shows {now:%Y-%m-%d %H:%M} UTC"
-                fix = steps(
-                    run("rotate-certs") if ours else "renew it",
-                    "if that time is wrong, set the clock instead",
-                )
-                yield client_fault("certificate-expired", problem, fix)
-            if not valid_for(leaf, self.url.host):
-                names = untrusted.quotable(join_words(sorted(leaf.names)), 300)
-                problem = (
-                    f"the certificate of {node} lacks {self.url.host}. It is valid for {names or 'no name'}"
-                )
-                add = (
-                    by_hand(f"add it to `nodes.{node}.names`").also(run("deploy"))
-                    if ours
-                    else "issue it again with that name"
-                )
-                basis = Basis.CERTAIN if names else Basis.INFERRED  # an old Python accepts the common name
-                yield client_fault(
-                    "wrong-certificate", problem, by_hand("use one of these").or_else(add), basis=basis
-                )
+def server_faults(reached: ReachedMember) -> Iterator[Finding]:
+    """Yield what every client rejects in the member's certificate, whichever CAs it trusts."""
+    if not reached.chain:
+        return
+    leaf = reached.chain[0]
+    node = reached.member.node
+    now = reached.host.facts.now
+    ours = reached.member.setup.from_inventory
+    if dates := outside_dates(leaf, now):
+        problem = (
+            f"the certificate of {node} {dates} by this host's clock, which shows {now:%Y-%m-%d %H:%M} UTC"
+        )
+        fix = steps(
+            run("rotate-certs") if ours else "renew it", "if that time is wrong, set the clock instead"
+        )
+        yield client_fault("certificate-expired", problem, fix)
+    if not valid_for(leaf, reached.url.host):
+        names = untrusted.quotable(join_words(sorted(leaf.names)), 300)
+        problem = f"the certificate of {node} lacks {reached.url.host}. It is valid for {names or 'no name'}"
+        if_ours = by_hand(f"add it to `nodes.{node}.names`").also(run("deploy"))
+        fix = by_hand("use one of these").or_else(if_ours if ours else "issue it again with that name")
+        basis = Basis.CERTAIN if names else Basis.INFERRED  # an old Python accepts the common name
+        yield client_fault("wrong-certificate", problem, fix, basis=basis)
 
 
 @dataclass(frozen=True)
@@ -94,7 +74,7 @@ class ApplicationAccess(ReachedMember):
             yield unloadable
         elif self.url.has_tls:
             yield from self._trust_faults()
-            yield from self.server_faults()
+            yield from server_faults(self)
             yield from self._certificate()
         yield from self._api()
         yield from self._login()

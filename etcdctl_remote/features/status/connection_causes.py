@@ -48,8 +48,9 @@ def _placed(cause: Finding, state: ClusterState, keeps_advice: Collection[str]) 
     does_harm = victims or cause.has(Trait.PEER_PORT | Trait.BLOCKS_CLIENTS)
     if victims and not state.has_quorum:
         victims.update(state.up_but_not_serving)  # they wait for a quorum
-    found_again = cause.nodes if cause.topic == DATA_DIR else ()  # the data lies in another directory
-    explains = consequences(victims.difference(keeps_advice).union(found_again), ANY_MEMBER_FAULT)
+    if cause.topic == DATA_DIR:  # its data is not lost, but lies in another directory
+        keeps_advice = set(keeps_advice) - {cause.node}
+    explains = consequences(victims.difference(keeps_advice), ANY_MEMBER_FAULT)
     if explains:
         explains |= anywhere("no-quorum")
     if victims or cause.has(Trait.PEER_PORT):

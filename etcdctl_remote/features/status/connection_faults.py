@@ -24,7 +24,7 @@ from ...values.finding import Finding, Layer, Trait, anywhere, consequences
 from .client_urls import WorkingUrls, address_faults, doubts_client_urls
 from .fault_tolerance import broken_links
 from .report import Links
-from .status_advice import CERTIFICATES, cut_off_by_certificate
+from .status_advice import about_certificates
 
 _AT_FORMER_ADDRESS = (
     "unhealthy", "no-peer-link", "client-url-fails", "client-port-closed", "wrong-certificate", "new-address",
@@ -74,11 +74,8 @@ def _wrong_certificates(survey: Survey, state: ClusterState) -> Iterator[Finding
     """Find the nodes whose certificates are not those of our store."""
     wrong = dict(uncertified_addresses(survey.cluster, state, survey.nodes)) if survey.generation else {}
     for name, finding in (wrong | certificate_causes(survey)).items():
-        placed = replace(
-            finding, nodes=(name,), basis=Basis.CERTAIN, layer=Layer.IDENTITY, topic=CERTIFICATES
-        )
-        explains = cut_off_by_certificate(survey.cluster, state, name)
-        yield replace(placed, explains=explains, traits=Trait.BLOCKS_CLIENTS)
+        placed = replace(finding, nodes=(name,), basis=Basis.CERTAIN, traits=Trait.BLOCKS_CLIENTS)
+        yield about_certificates(survey.cluster, state, placed)
 
 
 def _about_former_address(fault: AddressFault) -> Finding:

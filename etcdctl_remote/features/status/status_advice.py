@@ -26,13 +26,11 @@ from ...observed.health import StatusRow
 from ...observed.member import auth
 from ...observed.member.alarms import NOSPACE, active_alarms
 from ...observed.state import ClusterState, quorum
-from ...values.finding import Consequences, Finding, Layer, anywhere, consequences
+from ...values.finding import Finding, Layer, anywhere, consequences
 from ...values.fix import NO_FIX, by_hand, run, steps, when
 from ...values.quantities import size
 from .selection import EXPLAINED_OUTAGE
 
-CERTIFICATES = "certificates"
-"""The topic of a finding on all certificates of a node."""
 MAX_LAG = 1000
 """How many raft entries a member must be behind to be reported. A cluster under load is always a few hundred
 apart, and etcd itself refuses to promote a learner only below 90 % of the leader's index."""
@@ -66,31 +64,27 @@ def advise(
         yield from _even_voters(cluster, state)
 
 
-def cut_off_by_certificate(cluster: ClusterSpec, state: ClusterState, node: str) -> Consequences:
-    """Name what follows from a member's bad certificate. It looks dead, and the others may wait for its vote.
+def about_certificates(cluster: ClusterSpec, state: ClusterState, finding: Finding) -> Finding:
+    """Make a member's bad certificate the cause of what follows: it looks dead, and the others may wait for its vote.
 
     If too few members run, or have their data, a new certificate brings back no quorum, so the advice on that stays.
     """
-    if node not in state.up_but_not_serving:
-        return frozenset()
-    waiting = [node] if state.may_have_quorum else state.up_but_not_serving
+    cause = replace(finding, layer=Layer.IDENTITY, topic="certificates")
+    if cause.node not in state.up_but_not_serving:
+        return cause
+    waiting = cause.nodes if state.may_have_quorum else state.up_but_not_serving
     enough_run = len(state.up_but_not_serving) >= quorum(data_loss.voter_count(cluster, state))
     outage = ["no-quorum"] if enough_run and data_loss.quorum_has_data(cluster, state) else []
-    return consequences(waiting, "unhealthy") | anywhere(*outage, "no-cause-found")
+    explains = consequences(waiting, "unhealthy") | anywhere(*outage, "no-cause-found")
+    return replace(cause, explains=cause.explains | explains)
 
 
 def _expired(cluster: ClusterSpec, state: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Finding]:
-    for row in rows:
-        if row.node and (row.cert_days or 0) < 0:
-            expired = Finding(
-                "certificate-expired", "a certificate has expired", run("rotate-certs").remark("to renew it")
-            )
-            explains = cut_off_by_certificate(cluster, state, row.node) | consequences(
-                [row.node], expired.code
-            )
-            yield replace(
-                expired.of(row.node, ": "), layer=Layer.IDENTITY, topic=CERTIFICATES, explains=explains
-            )
+    fix = run("rotate-certs").remark("to renew it")
+    for node in (row.node for row in rows if row.node and (row.cert_days or 0) < 0):
+        again = consequences([node], "certificate-expired")  # as the test of the connections finds it
+        expired = Finding("certificate-expired", "a certificate has expired", fix, explains=again)
+        yield about_certificates(cluster, state, expired.of(node, ": "))
 
 
 def _of_kinds(faults: Sequence[Diagnosis], *kinds: Fault) -> Iterator[Finding]:

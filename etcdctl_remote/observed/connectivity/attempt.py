@@ -16,15 +16,17 @@ from enum import StrEnum
 from functools import cached_property
 from time import monotonic
 
+from ... import scripts
 from ...errors import Problem, describe_error
 from ...etcd.api.responses import DIAL_SECONDS, body_of
 from ...etcd.api.stream import AnyStream, stream_over
 from ...local.debug_log import LoggedWork, log_work
 from ...pki.authority import Credential
 from ...pki.inspect import Leaf
-from ...remote.host import Host, Tunnel, dial_or_relay
+from ...remote.host import Command, Host, Tunnel, dial_or_relay
 from ..certificates.pem_files import parse_bundle
 from ..certificates.tls import HTTP1, HTTP2, unverified_context
+from ..host.owners_files import Reader
 from .setup import Port, Url
 
 VERSION_PATH = "/version"
@@ -156,7 +158,9 @@ def kept_open(host: Host, destination: Destination, request: PortRequest | None)
     """Like `try_port`, but keep the connection open until the block ends, so that the hosts' TCP tables show it."""
     began = monotonic()
     try:
-        tunnel, relayed = _open(host, destination)
+        tunnel, relayed = dial_or_relay(
+            host, destination.address, destination.port, destination.seconds, may_relay=destination.may_relay
+        )
     except (OSError, EOFError) as error:
         waited = monotonic() - began > destination.seconds * _EARLY
         yield _failure(_why_unconnected(error, waited=waited), error)
@@ -169,16 +173,24 @@ def kept_open(host: Host, destination: Destination, request: PortRequest | None)
             tunnel.close()
 
 
+def opens_for_etcd(host: Host, etcd: Reader, destination: Destination) -> bool:
+    """Whether etcd's user can open a TCP connection. False also if we cannot try, so it still counts as blocked.
+
+    Our own connections come from the operator's login, but a firewall may admit only etcd's user.
+    """
+    values = (*etcd.arguments, destination.address, str(destination.port), f"{destination.seconds:g}")
+    command = Command(
+        scripts.load("connectivity/dial_as_etcd"), values, "connect as etcd", writes=False, timeout=15
+    )
+    with suppress(Problem):
+        return host.run(command, check=False).exit == 0
+    return False
+
+
 def open_tunnel(host: Host, address: str, port: int) -> Tunnel:
     """Connect from the host: through its sshd, or through its bash if sshd forbids forwarding."""
-    tunnel, _ = _open(host, Destination(address, port))
+    tunnel, _ = dial_or_relay(host, address, port, DIAL_SECONDS)
     return tunnel
-
-
-def _open(host: Host, destination: Destination) -> tuple[Tunnel, bool]:
-    return dial_or_relay(
-        host, destination.address, destination.port, destination.seconds, may_relay=destination.may_relay
-    )
 
 
 def _why_unconnected(error: Exception, *, waited: bool) -> Reach:

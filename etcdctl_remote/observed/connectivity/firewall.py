@@ -13,7 +13,7 @@ from typing import Literal
 
 from ... import scripts
 from ...remote.fleet import Fleet
-from ...remote.host import Command, Host
+from ...remote.host import Command
 from ...values.fix import NO_FIX, Fix, by_hand, on_host, steps
 
 Side = Literal["INPUT", "OUTPUT"]
@@ -74,12 +74,9 @@ class HostRules:
 
 def read_rules(fleet: Fleet, nodes: Iterable[str]) -> dict[str, Rules]:
     """Read the rules of these hosts. A host that fails is left out."""
-
-    def ask(host: Host) -> Rules:
-        return read(host.run(READ_RULES).text.splitlines())
-
     hosts = {name: fleet.hosts[name] for name in dict.fromkeys(nodes) if name in fleet.hosts}
-    return {name: rules for name, rules in fleet.spread(hosts, ask).items() if isinstance(rules, Rules)}
+    rules, _ = fleet.ask(hosts, lambda host: read(host.run(READ_RULES).text.splitlines()), READ_RULES.about)
+    return rules
 
 
 def read(lines: Iterable[str]) -> Rules:

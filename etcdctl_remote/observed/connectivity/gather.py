@@ -32,8 +32,7 @@ from ..member.member_state import Member
 from ..member.own_list import ask_own_list
 from ..state import HostState
 from . import bash_dial, firewall, host_facts, routes
-from .as_etcd import opens_for_etcd
-from .attempt import Destination, Reach, Reply, TimeLimits, connect
+from .attempt import Destination, Reach, Reply, TimeLimits, connect, opens_for_etcd
 from .connections import DIAL_SECONDS, Connection, is_witness
 from .evidence import SYSTEM_CAS, Attempt, Bundles, ConnectionEvidence, MemberFacts, Path
 from .routes import IpRoute, Routes

@@ -83,7 +83,7 @@ class HostFacts:
 
 def ask(host: Host, setup: MemberSetup | None = None, paths: Sequence[str] = ()) -> HostFacts:
     """Read a host. Without a member's `setup`, read only its clock, addresses and sockets."""
-    values: Sequence[str] = (*ROOT.arguments, "", "", "")
+    values: tuple[str, ...] = (*ROOT.arguments, "", "", "")
     if setup:
         directories = (setup.flags.get("data-dir", ""), setup.former_data_dir)
         values = (*setup.reader.arguments, setup.runner.service, *directories, *paths)

@@ -25,8 +25,7 @@ from ...pki.profiles import Kind
 from ...remote.fleet import Fleet
 from ...remote.host import Host
 from ..certificates.tls import peer
-from ..connectivity.as_etcd import opens_for_etcd
-from ..connectivity.attempt import BLOCKED, Destination, PortRequest, Reach, try_port
+from ..connectivity.attempt import BLOCKED, Destination, PortRequest, Reach, opens_for_etcd, try_port
 from ..connectivity.wire import LINK_SECONDS, credential_to_present
 from ..host.owners_files import Reader
 from ..state import ClusterState, HostState, clock

@@ -64,8 +64,8 @@ def try_endpoint(url, **options):
     # The fleet only provides the threads in which the endpoints are tried, so it needs no hosts.
     source = ApplicationHost(host, facts("10.0.0.21", listening_on=(4001,)), "prod", [member], Fleet({}))
     setting = Setting("hosts", "p.yml:1")
-    (trial,) = source.follow([ClientEndpoint(*urls_in(url), setting, setting)], **options)
-    return trial.fault, host.dialled
+    ((_, fault),) = source.follow([ClientEndpoint(*urls_in(url), setting, setting)], **options)
+    return fault, host.dialled
 
 
 @pytest.mark.parametrize(
