@@ -10,6 +10,7 @@ from ...plan.step import Plan
 from ...plan.steps.membership import PromoteMember
 from ...plan.unsafe_starts import hosts_to_start
 from ...values.codes import Coded
+from ...values.fix import Fix
 from .revisions import COMPARE, RevisionGap, observed_gap
 
 
@@ -36,11 +37,12 @@ class RevisionsPart(Part):
         return Plan("")
 
 
-def _advise(plan: Plan, gap: RevisionGap) -> str:
+def _advise(plan: Plan, gap: RevisionGap) -> str | Fix:
     """Advise `compare`, or a restore if only new members lack data: another replacement would not help them."""
     joined = {step.target for step in plan.steps if isinstance(step, PromoteMember)}
-    if not joined.issuperset(gap.lower):
-        return str(COMPARE)
+    would_save_keys = len(gap.higher) > len(gap.lower)  # a backup has the data of the majority
+    if not (joined.issuperset(gap.lower) and would_save_keys):
+        return COMPARE
     return (
         "the leader's log may lack keys that its database has, as after a restore by hand, so every new member lacks "
         "them. To give all members a new log, with an outage, stop the clients, and run `backup`, then "

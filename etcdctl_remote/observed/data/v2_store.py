@@ -85,7 +85,7 @@ def read_files(host: Host, data: str, log: str, tries: int = 3) -> V2Files:
         raise Failed(
             f"{host.name}: the newest file {data}/member/snap/*.snap cannot be read",
             f"if that lasts, the file is damaged: run `replace-node --name {host.name}`. If it is the only member, "
-            "run `backup`, then `restore --from latest`",
+            "run `backup`, and if that succeeds, `restore --from latest`",
         ) from None
     return V2Files(keys, has_logged_requests="requests" in answer.get("log", []), accounts=accounts)
 

@@ -13,7 +13,7 @@ from ....values.codes import Coded
 from .locate import Located
 
 _NO_VOLUME = "its data is in no volume that the host can reach, so it may be lost with its container"
-_GIVE_VOLUME = "run `backup` while it runs, create it again with a volume, and run `restore --from latest`"
+_GIVE_VOLUME = "run `backup` while it runs. If that succeeds, create it again with a volume, and run `restore --from latest`"
 
 
 @dataclass(frozen=True)

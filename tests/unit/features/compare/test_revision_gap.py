@@ -124,3 +124,16 @@ def test_a_new_member_without_the_keys_is_not_told_to_join_again(with_empty_n3):
     with pytest.raises(Failed, match="`backup`, then `restore --from latest`"):
         # The comparison that follows a task's plan, here a plan that has added n3.
         RevisionsPart(is_repair=False).finish(ChangeRun(session, consent=None, parts=()), plan)
+
+
+def test_no_restore_is_advised_if_the_new_members_without_the_keys_are_the_majority(with_empty_n3):
+    """A backup would save their data, and its restore would take the keys from the last member that has them."""
+    with_empty_n3.world.bases["n2"] = Base()
+    with_empty_n3.world.machines["n2"].log = []
+    session = with_empty_n3.session()
+    session.observe()
+    promotions = (PromoteMember(host="n1", target=name, peer_url="", client=()) for name in ("n2", "n3"))
+    plan = Plan("add", (Stage("Promote", tuple(promotions)),))
+    with pytest.raises(Failed, match="run `compare`") as caught:
+        RevisionsPart(is_repair=False).finish(ChangeRun(session, consent=None, parts=()), plan)
+    assert "restore" not in caught.value.hint
