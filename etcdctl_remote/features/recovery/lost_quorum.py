@@ -5,16 +5,19 @@ from __future__ import annotations
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, mark_unchanged
 from ...observed.diagnosis import data_loss
+from ...observed.diagnosis.remedies import RESTORE, wording_of
 from ...observed.diagnosis.split import describe_split
 from ...observed.state import ClusterState, Data, quorum
+from ...values.fix import NO_FIX, steps, when
 
 
 def refuse_quorum(cluster: ClusterSpec, state: ClusterState, node: str = "") -> None:
     """Refuse if the cluster has a quorum. Unless a `node` is named, also refuse if it is split or may have a quorum."""
     if state.has_quorum:
+        replacement = when("to replace a lost member", wording_of(cluster, state).replace("NODE"))
         raise Refused(
             f"{cluster.name} has a quorum, so there is nothing to recover; nothing was changed",
-            "to replace a lost member, use `replace-node --name NODE`; to go back to a backup, use `restore --from latest`",
+            steps(replacement if len(state.voters) > 1 else NO_FIX, when("to go back to a backup", RESTORE)),
         )
     if node:
         return
