@@ -13,7 +13,7 @@ from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
+from typing import Literal, TypeVar
 from zlib import crc32
 
 from ...desired.host import schedule
@@ -35,6 +35,8 @@ from .steps.schedule import InstallTimer, TakeBackup
 from .stored.on_nodes import OnNode, read_node_schedule
 
 Values = TypeVar("Values", Schedule, ScheduleSpec)
+Wanted = ScheduleSpec | Literal[False]
+"""The schedule that the hosts are to have; False for none."""
 LATE_AFTER_INTERVALS = 2
 """Intervals without a new backup that count as late. One node may miss its turn; then the next one takes over."""
 _REMOVE_AGAIN = (
@@ -111,8 +113,10 @@ def read_node_reports(session: Session) -> dict[str, OnNode]:
     return session.fleet.each(lambda host: read_node_schedule(session.cluster, host), doing="list backups")
 
 
-def plan(cluster: ClusterSpec, observed: ScheduleState, request: ScheduleSpec) -> Plan:
+def plan(cluster: ClusterSpec, observed: ScheduleState, request: Wanted) -> Plan:
     """Install what is missing or differs, and take a backup if none is recent enough or a node's last run failed."""
+    if request is False:
+        return plan_removal(cluster, observed)
     member_hosts = {
         name: host for name, host in observed.state.hosts.items() if _has_member(cluster, host, observed)
     }
@@ -146,6 +150,30 @@ def plan(cluster: ClusterSpec, observed: ScheduleState, request: ScheduleSpec) -
         left_out=left_out,
         incomplete=any(name in observed.state.hosts for name in left_out),  # reachable, but no member
     )
+
+
+def plan_update(session: Session, observed: ScheduleState, wanted: Wanted) -> Plan:
+    """Plan the schedule's part of another task. The plan is empty if nothing but a backup is due."""
+    update = plan(session.cluster, observed, wanted)
+    if all(isinstance(step, TakeBackup) for step in update.steps):
+        return Plan("")
+    return Plan(f"update the backup schedule of {session.cluster.name}", update.stages)
+
+
+def completed(written: Wanted | None, installed: Schedule | None) -> Wanted | None:
+    """Complete the inventory's wish with what most nodes had before the task, which may remove those nodes."""
+    if written is False or installed is None:
+        return written
+    kept = ScheduleSpec(installed.every, installed.keep, installed.days, installed.max_size)
+    return overridden(kept, written) if written else kept
+
+
+def describe_change(written: Wanted | None, installed: Schedule | None) -> str:
+    """Say what the inventory changes; empty if nothing."""
+    if not written:
+        return "" if written is None else "the backup timer is removed; its backups stay"
+    desired = overridden(installed or Schedule(()), written)
+    return "" if desired == installed else f"the hosts schedule backups: {describe(desired)}"
 
 
 def _has_member(cluster: ClusterSpec, host: HostState, observed: ScheduleState) -> bool:

@@ -9,9 +9,9 @@ A rebuild applies the key only if no host has a timer: lower limits would delete
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING
 
-from ...desired.inventory.model import ClusterSpec, ScheduleSpec
+from ...desired.inventory.model import ClusterSpec
 from ...engine.change import ChangeRun, Part
 from ...engine.session.session import Session
 from ...errors import Problem
@@ -19,11 +19,8 @@ from ...plan.step import Note, Plan
 from ...plan.steps.node import WriteFiles
 
 if TYPE_CHECKING:
-    from ...desired.host.schedule import Schedule
-    from .schedule import ScheduleState
+    from .schedule import Wanted
 
-Wanted = ScheduleSpec | Literal[False]
-"""The schedule that the hosts are to have; False for none."""
 AFTERWARDS = Note.fact(
     "at the end, the backup schedule is updated where needed, and then takes a backup if one is due"
 )
@@ -59,8 +56,8 @@ class SchedulePart(Part):
 
         reports = schedule.read_node_reports(self._session) if has_timer else {}
         installed = schedule.most_common_schedule(reports)
-        self._wanted = _wanted(written, installed)
-        change = _describe_change(written, installed)
+        self._wanted = schedule.completed(written, installed)
+        change = schedule.describe_change(written, installed)
         return Plan("", notes=(Note.fact(f"at the end, {change}") if change else AFTERWARDS,))
 
     def _plan_now(self, written: Wanted | None) -> Plan:
@@ -68,11 +65,11 @@ class SchedulePart(Part):
 
         observed = schedule.observe(self._session)
         installed = schedule.most_common_schedule(observed.reports)
-        self._wanted = _wanted(written, installed)
+        self._wanted = schedule.completed(written, installed)
         if self._wanted is None:
             return Plan("")
-        update = _plan_update(self._session, observed, self._wanted)
-        change = _describe_change(written, installed)
+        update = schedule.plan_update(self._session, observed, self._wanted)
+        change = schedule.describe_change(written, installed)
         return update.with_notes([Note.fact(change)] if update and change else [])
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
@@ -87,45 +84,14 @@ class SchedulePart(Part):
         kinds = (WriteFiles, InstallTimer, TakeBackup) if self._wanted else (ForgetTimer,)
         confirmed = change.confirm(self, plan).allowing(*kinds)
         try:
-            if update := _plan_update(session, schedule.observe(session), self._wanted):
+            if update := schedule.plan_update(session, schedule.observe(session), self._wanted):
                 confirmed.execute(update)
-                schedule.refuse_unfinished(_plan_update(session, schedule.observe(session), self._wanted))
+                schedule.refuse_unfinished(
+                    schedule.plan_update(session, schedule.observe(session), self._wanted)
+                )
         except Problem as problem:
             return shown.then(_not_updated(self._session.cluster, problem))
         return shown
-
-
-def _wanted(written: Wanted | None, installed: Schedule | None) -> Wanted | None:
-    """Complete the inventory's wish with what most nodes had before the task, which may remove those nodes."""
-    from . import schedule
-
-    if written is False or installed is None:
-        return written
-    kept = ScheduleSpec(installed.every, installed.keep, installed.days, installed.max_size)
-    return schedule.overridden(kept, written) if written else kept
-
-
-def _describe_change(written: Wanted | None, installed: Schedule | None) -> str:
-    """Say what the inventory changes; empty if nothing."""
-    from ...desired.host.schedule import Schedule
-    from . import schedule
-
-    if not written:
-        return "" if written is None else "the backup timer is removed; its backups stay"
-    desired = schedule.overridden(installed or Schedule(()), written)
-    return "" if desired == installed else f"the hosts schedule backups: {schedule.describe(desired)}"
-
-
-def _plan_update(session: Session, observed: ScheduleState, wanted: Wanted) -> Plan:
-    """Plan to install or remove the schedule. The plan is empty if nothing but a backup is due."""
-    from . import schedule
-    from .steps.schedule import TakeBackup
-
-    cluster = session.cluster
-    plan = schedule.plan(cluster, observed, wanted) if wanted else schedule.plan_removal(cluster, observed)
-    if all(isinstance(step, TakeBackup) for step in plan.steps):
-        return Plan("")
-    return Plan(f"update the backup schedule of {cluster.name}", plan.stages)
 
 
 def mending_task(cluster: ClusterSpec) -> str:

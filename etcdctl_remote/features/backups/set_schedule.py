@@ -6,8 +6,6 @@ last. After a kill before it, the next run has nothing to do on the hosts, and e
 
 from __future__ import annotations
 
-from typing import Literal
-
 from ...desired.host.schedule import Schedule
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, ScheduleSpec
@@ -18,7 +16,7 @@ from ...plan.step import Note, Plan
 from . import schedule
 
 
-def set_schedule(session: Session, consent: Consent, request: ScheduleSpec | Literal[False]) -> Plan:
+def set_schedule(session: Session, consent: Consent, request: schedule.Wanted) -> Plan:
     """Apply the flags over the inventory's key; False removes the timer. A schedule is done once it has taken a backup."""
     cluster = session.cluster
     wanted = request and _over_inventory(cluster, request)
@@ -26,7 +24,7 @@ def set_schedule(session: Session, consent: Consent, request: ScheduleSpec | Lit
     if edits_inventory:
         editing.refuse_uneditable(editing.set_schedule, cluster.source, wanted)
     observed = schedule.observe(session)
-    plan = schedule.plan(cluster, observed, wanted) if wanted else schedule.plan_removal(cluster, observed)
+    plan = schedule.plan(cluster, observed, wanted)
     if edits_inventory:
         plan = plan.with_notes(
             [Note.fact(f"{cluster.source.name} gets `schedule: {editing.schedule_text(wanted)}`")]

@@ -133,7 +133,7 @@ def run(monkeypatch):
     reports = {"n1": SimpleNamespace(schedule=Schedule(("n1",)))}
     monkeypatch.setattr(schedule, "read_node_reports", lambda session: reports)
     monkeypatch.setattr(schedule, "observe", lambda session: SimpleNamespace(reports=reports))
-    monkeypatch.setattr(schedule_part, "_plan_update", plan_schedule)
+    monkeypatch.setattr(schedule, "plan_update", plan_schedule)
     # The schedule may run only certain kinds of steps. Let it run the `Remove` of `plan_of`.
     monkeypatch.setattr(schedule_part, "WriteFiles", Remove)
     monkeypatch.setattr(patroni_part, "resume", resume)
