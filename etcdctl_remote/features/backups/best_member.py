@@ -10,6 +10,7 @@ from ...observed.data.copies import CopyKind, CopyRanking, DataCopy, is_provably
 from ...observed.diagnosis.best_copy import advise_rebuild, command_for, describe
 from ...observed.diagnosis.remedies import RESTORE
 from ...values.codes import Coded
+from ...values.fix import steps, when
 from .copy_survey import CopySurvey
 from .damaged_members import OtherCopies, SalvageRequest
 from .newer_data import outvoted_members
@@ -92,30 +93,24 @@ def newer_backups(ranking: CopyRanking, member: DataCopy, revision: int | None) 
 
 def refuse_older(ranking: CopyRanking, member: DataCopy, backup: DataCopy | None) -> None:
     """Refuse to rebuild from a member that we chose, if `backup` is newer, or another backup may be."""
+    if_not_older = command_for(member).remark("if you know that its data is not older")
     if ranking.best is None:
         message = f"{describe(member)} may be older than a backup of another history"
-        raise mark_unchanged(Refused(message, advise_rebuild(ranking)))
-    if backup:
-        raise mark_unchanged(
-            Refused(
-                Coded("newer-data", f"{describe(backup)} is newer than the data of every member"),
-                f"{command_for(backup)}. To use the older data anyway, {command_for(member)}",
-            )
+        fix = advise_rebuild(ranking)
+    elif backup:
+        message = Coded("newer-data", f"{describe(backup)} is newer than the data of every member")
+        fix = steps(command_for(backup), when("to use the older data anyway", command_for(member)))
+    elif unread := _unexamined_stray(ranking):
+        message = f"{unread.name} ({unread.condition}) may be newer than {describe(member)}"
+        fix = command_for(unread).or_else(if_not_older)
+    elif member.revision is None and (later := _later_backup(ranking, member)):
+        message = (
+            f"the revision of {member.name} is unknown, and {describe(later)} was taken after its last write"
         )
-    if unread := _unexamined_stray(ranking):
-        raise mark_unchanged(
-            Refused(
-                f"{unread.name} ({unread.condition}) may be newer than {describe(member)}",
-                f"{command_for(unread)}, or {command_for(member)} if you know that its data is not older",
-            )
-        )
-    if member.revision is None and (later := _later_backup(ranking, member)):
-        raise mark_unchanged(
-            Refused(
-                f"the revision of {member.name} is unknown, and {describe(later)} was taken after its last write",
-                f"{command_for(later)}, or {command_for(member)} if you know that its data is not older",
-            )
-        )
+        fix = command_for(later).or_else(if_not_older)
+    else:
+        return
+    raise mark_unchanged(Refused(message, fix))
 
 
 def _unexamined_stray(ranking: CopyRanking) -> DataCopy | None:
