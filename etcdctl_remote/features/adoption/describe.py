@@ -48,19 +48,24 @@ def describe(etcd: RunningEtcd) -> Data:
         "nodes": {member.name: node},
         "user": etcd.user,
         "paths": paths,
-        "ports": {
-            kind: url.port
-            for kind, url, usual in (("client", client, 2379), ("peer", peer, 2380))
-            if url.port != usual
-        },
+        "ports": ports_section(client, peer),
         "listen": _listen(etcd, address, client, peer),
-        "tls": {kind: "off" for kind, url in (("clients", client), ("peers", peer)) if url.scheme == "http"},
+        "tls": tls_section(client, peer),
         "pki": _pki(etcd),
         "release": {"from": "distribution"} if etcd.debian_build else {},
         "service": _service(etcd),
         "settings": _settings(etcd),
     }
     return {key: value for key, value in sections.items() if value}
+
+
+def ports_section(client: SplitResult, peer: SplitResult) -> Data:
+    ports = (("client", client.port, 2379), ("peer", peer.port, 2380))
+    return {kind: port for kind, port, usual in ports if port and port != usual}
+
+
+def tls_section(client: SplitResult, peer: SplitResult) -> Data:
+    return {kind: "off" for kind, url in (("clients", client), ("peers", peer)) if url.scheme == "http"}
 
 
 def own_entry(etcd: RunningEtcd) -> Member:

@@ -37,6 +37,7 @@ from ...remote.fleet import Fleet
 from ...remote.host import Command
 from ...values import untrusted
 from ...values.quantities import join_words
+from ..adoption.describe import ports_section, tls_section
 from ..adoption.inventory_yaml import parse_described, ssh_section
 from ..adoption.write_inventory import LookRequest, parse_named_hosts
 from ..deploy.init import refuse_existing, with_absolute_paths, write_new
@@ -348,13 +349,7 @@ def _ports(members: Members, peers: Mapping[str, SplitResult]) -> dict[str, Any]
     urls = list(peers.values()) or [peer_settings.own_url(flags) for flags in _settings(members)]
     kinds = Counter((url.scheme, url.port) for url in urls)
     peer = max(urls, key=lambda url: kinds[url.scheme, url.port])  # the commonest scheme and port
-    ports = _without_empty(
-        client=None if client.port == 2379 else client.port, peer=None if peer.port == 2380 else peer.port
-    )
-    return {
-        "ports": ports,
-        "tls": {kind: "off" for kind, url in (("clients", client), ("peers", peer)) if url.scheme == "http"},
-    }
+    return {"ports": ports_section(client, peer), "tls": tls_section(client, peer)}
 
 
 def _has_never_formed(cluster: ClusterSpec, state: ClusterState) -> bool:
