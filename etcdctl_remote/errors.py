@@ -82,9 +82,6 @@ class Problem(Exception):
 class Failed(Problem):
     """A step was tried and did not work. Exit code 1."""
 
-    exit_code = 1
-    code = "failed"
-
 
 class UsageError(Problem):
     """The command line or the inventory is wrong; nothing was touched. Exit code 2."""
