@@ -72,7 +72,7 @@ OWN_SAMPLES = {
 # The tasks that `run(…)` can get where it does not write one out, by its argument.
 COMPUTED_TASKS = {
     "data_loss.task_to_join(host)": ("add-node", "replace-node"),
-    "mending_task(session.cluster)": ("deploy", "backup.schedule"),
+    "mending_task(cluster)": ("deploy", "backup.schedule"),
     "note.task": ("recover",),  # only its note has a source that is a node
 }
 RECIPIENT = pyrage.x25519.Identity.generate().to_public()
