@@ -243,4 +243,4 @@ def _command(holder: Holder, state: State) -> str:
     folder = "FOLDER" if holder.unwritable or not holder.folder else holder.folder
     if state is State.TRUST_BOTH and "client" in holder.entry.leaf.usages:
         return shlex.join(["certs.export", "--name", holder.entry.name, "--out", folder])
-    return holder.entry.reissue_command(folder)
+    return str(holder.entry.reissue_command(folder))

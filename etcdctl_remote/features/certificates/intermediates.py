@@ -18,7 +18,6 @@ from ...observed.certificates.report_model import (
     LAPTOP,
     PEER_INTERMEDIATE,
     WIRE,
-    Flaw,
     Row,
     Survey,
     Validity,
@@ -26,8 +25,10 @@ from ...observed.certificates.report_model import (
 from ...pki import chain
 from ...pki.inspect import Leaf
 from ...pki.profiles import Kind
+from ...values.finding import Finding
+from ...values.fix import NO_FIX, run
 
-_RENEW = "rotate-certs --force"  # for an external CA, once its owner has a new intermediate
+_RENEW = run("rotate-certs", force=True)  # for an external CA, once its owner has a new intermediate
 
 
 def intermediates(survey: Survey) -> Iterator[Row]:
@@ -44,7 +45,7 @@ def _row(survey: Survey, node: str, kind: Kind, place: str, leaf: Leaf) -> Row:
     store = survey.generation
     is_external = store.authorities.signer(kind).is_external if store else survey.cluster.pki.external
     role = PEER_INTERMEDIATE if kind is Kind.PEER else CLIENT_INTERMEDIATE
-    return Row(node, role, place, leaf, renew_by=_RENEW if is_external else "")
+    return Row(node, role, place, leaf, renew_by=_RENEW if is_external else NO_FIX)
 
 
 def _on_laptop(survey: Survey, kinds: Sequence[Kind]) -> Iterable[Leaf]:
@@ -65,7 +66,7 @@ def _on_node(survey: Survey, on_node: NodeCertificates) -> Iterator[Row]:
         yield from (_row(survey, on_node.node, kind, place, ca) for ca in carried)
         for ca in _stored_intermediates(survey, on_node.node, kind, pem):
             if ca not in carried:
-                fault = Flaw(Validity.MISSING, if_missing, DEPLOY)
+                fault = Finding(Validity.MISSING, if_missing, DEPLOY)
                 yield replace(_row(survey, on_node.node, kind, place, ca), faults=(fault,))
 
 

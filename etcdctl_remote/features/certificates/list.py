@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from functools import partial
 
 from ...desired.inventory.abilities import has_store
 from ...engine.session.session import Session
@@ -16,6 +18,7 @@ from ...pki.clients.issued import Issued, for_listing
 from ...pki.generation import Generation
 from ...pki.resealing import protection_warnings
 from ...pki.rotation import unfinished_ca_notes
+from ...remote.host import Host
 from ..clients import certificate_rows
 from ..clients.departed import departed_notes
 from .report_rows import judge
@@ -29,25 +32,11 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
     if not has_store(session.cluster):
         return _report_attached(session, within)
     cluster = session.cluster
-    pki = session.cluster.pki
+    pki = cluster.pki
     generation, store_problem = _read_store(session)
     applications, register_problem = _read_register(session, generation)
-    nodes, failed = session.fleet.ask_all(
-        lambda host: read_certificates(cluster, generation, host), "read certificates"
-    )
-    problems = {**session.unreachable, **failed}
-    unreachable = {name: message_without_host(name, problem) for name, problem in problems.items()}
-    hints = {name: problem.hint for name, problem in problems.items() if problem.hint}
-    survey = Survey(
-        cluster,
-        generation,
-        nodes,
-        unreachable,
-        now=datetime.now(UTC),
-        within=within,
-        applications=applications,
-        hints=hints,
-    )
+    survey = _survey(session, partial(read_certificates, cluster, generation), within)
+    survey = replace(survey, generation=generation, applications=applications)
     return CertReport(
         cluster.name,
         taken=survey.now,
@@ -56,7 +45,7 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
             *_notes(session, generation, store_problem, register_problem),
             *map(str, departed_notes(session)),
         ),
-        unreachable=unreachable,
+        unreachable=survey.unreachable,
         damaged=store_problem or register_problem,
         leaf_days=0 if pki.external else pki.leaf_days,
         ca_days=0 if pki.external else pki.ca_days,
@@ -65,20 +54,19 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
 
 def _report_attached(session: Session, within: timedelta | None) -> CertReport:
     """Report on an attached cluster: another tool manages it, so we have no store to compare its certificates with."""
-    nodes, failed = session.fleet.ask_all(session.observer.certificates_of, "read certificates")
+    survey = _survey(session, session.observer.certificates_of, within)
+    rows = tuple(attached.rows(survey))
+    notes = _former_addresses(session, survey.nodes)
+    return CertReport(session.cluster.name, survey.now, rows, notes, survey.unreachable, from_store=False)
+
+
+def _survey(session: Session, read: Callable[[Host], NodeCertificates], within: timedelta | None) -> Survey:
+    """Read every host. The result has nothing of the certificate store yet."""
+    nodes, failed = session.fleet.ask_all(read, "read certificates")
     problems = {**session.unreachable, **failed}
     unreachable = {name: message_without_host(name, problem) for name, problem in problems.items()}
-    survey = Survey(
-        session.cluster,
-        generation=None,
-        nodes=nodes,
-        unreachable=unreachable,
-        now=datetime.now(UTC),
-        within=within,
-    )
-    rows = tuple(attached.rows(survey))
-    notes = _former_addresses(session, nodes)
-    return CertReport(session.cluster.name, survey.now, rows, notes, unreachable, from_store=False)
+    hints = {name: problem.hint for name, problem in problems.items()}
+    return Survey(session.cluster, None, nodes, unreachable, datetime.now(UTC), within, hints=hints)
 
 
 def _former_addresses(session: Session, nodes: Mapping[str, NodeCertificates]) -> tuple[str, ...]:

@@ -8,16 +8,16 @@ from dataclasses import replace
 from ...desired.host.spec import FileSpec
 from ...desired.inventory.model import ClientSpec
 from ...engine.session.session import Session
-from ...observed.certificates import leaf_checks
+from ...observed.certificates.leaf_checks import ROTATE, date_flaws
 from ...observed.certificates.pem_files import parse_bundle
-from ...observed.certificates.report_model import APPLICATION, DISK, Flaw, Row, Survey, Validity, worst_first
+from ...observed.certificates.report_model import APPLICATION, DISK, Row, Survey, Validity
 from ...pki.clients.issued import Issued
 from ...pki.inspect import Leaf
+from ...values.finding import Finding
+from ...values.fix import by_hand, run
 from .delivered import Delivered
 from .files import CA, CERTIFICATE, KEY
 from .state import observe_directories, places_of
-
-RENEW = "`rotate-certs`"
 
 
 def rows(session: Session, survey: Survey) -> Iterator[Row]:
@@ -31,44 +31,44 @@ def rows(session: Session, survey: Survey) -> Iterator[Row]:
     }
     for client in survey.cluster.clients:
         for place in places_of(client):
-            row = Row(client.name, APPLICATION, f"{DISK}@{place.host}", renew_by="rotate-certs")
+            row = Row(client.name, APPLICATION, f"{DISK}@{place.host}", renew_by=ROTATE)
             if place in problems:
-                yield replace(row, faults=(Flaw(Validity.NOT_SEEN, problems[place], fix=""),))
+                yield survey.judged(row, Finding(Validity.NOT_SEEN, problems[place]))
             elif leaves := parse_bundle(delivered[place].texts.get(CERTIFICATE)):
                 leaf = leaves[0]
                 flaws = _flaws(survey, client, delivered[place], leaf, stored.get(client.name))
-                yield replace(row, leaf=leaf, left=leaf.not_after - survey.now, faults=worst_first(flaws))
+                yield survey.judged(replace(row, leaf=leaf), *flaws)
             else:
-                missing = Flaw(Validity.MISSING, f"{client.to} has no certificate", "`deploy`")
-                yield replace(row, faults=(missing,))
+                missing = Finding(Validity.MISSING, f"{client.to} has no certificate", run("deploy"))
+                yield survey.judged(row, missing)
 
 
 def _flaws(
     survey: Survey, client: ClientSpec, delivered: Delivered, leaf: Leaf, stored: Issued | None
-) -> Iterator[Flaw]:
+) -> Iterator[Finding]:
     generation = survey.generation
     key = delivered.files.get(KEY)
-    window = survey.within or leaf.last_third  # how long before its end it counts as expiring
-    yield from leaf_checks.date_flaws(survey, client.name, leaf, ahead=None, window=window, fix=RENEW)
+    yield from date_flaws(survey, client.name, leaf, ROTATE)
     is_revoked = generation and leaf.serial in generation.revocations.serials
     is_untrusted = generation and not leaf.trusted_by(generation.ca_bundle)
     if is_revoked:
-        yield Flaw(
-            Validity.REFUSED, "it is revoked", "delete it from `clients`, or let it in again with `deploy`"
-        )
+        fix = by_hand("delete it from `clients`").or_else(run("deploy").remark("to let it in again"))
+        yield Finding(Validity.REFUSED, "it is revoked", fix)
     elif is_untrusted:
-        yield Flaw(Validity.REFUSED, "its CA was replaced", RENEW)
+        yield Finding(Validity.REFUSED, "its CA was replaced", ROTATE)
     elif stored and leaf.fingerprint != stored.leaf.fingerprint:
-        yield Flaw(Validity.DIFFERS_FROM_LAPTOP, "the certificate store has another certificate", RENEW)
+        yield Finding(Validity.DIFFERS_FROM_LAPTOP, "the certificate store has another certificate", ROTATE)
     elif stored and stored.key_pem and (key is None or key.sha256 != FileSpec("", stored.key_pem).sha256):
         problem = f"{KEY} is not the one that was issued" if key else f"{KEY} is missing"
-        yield Flaw(Validity.WRONG_KEY, problem, RENEW)
+        yield Finding(Validity.WRONG_KEY, problem, ROTATE)
     if generation and delivered.texts[CA] != generation.ca_bundle:
         problem = "has other CAs than the certificate store" if delivered.texts[CA] else "is missing or empty"
-        yield Flaw(Validity.DIFFERS_FROM_LAPTOP, f"{CA} {problem}", RENEW)
+        yield Finding(Validity.DIFFERS_FROM_LAPTOP, f"{CA} {problem}", ROTATE)
     if key and key.mode & 0o007:  # any permission for other users
-        fix = f"`certs.revoke --name {client.name}`, then `deploy`"
-        yield Flaw(Validity.OPEN_KEY, f"every user can read {KEY}", fix)
+        fix = run("certs.revoke", name=client.name).then(run("deploy"))
+        yield Finding(Validity.OPEN_KEY, f"every user can read {KEY}", fix)
     # `loaded` and `current` name the set of files that the client last reloaded, and the set that is installed.
     if (client.reload or client.ready) and delivered.loaded != delivered.current:
-        yield Flaw(Validity.NOT_LOADED, "the client has not been reloaded since it got these files", RENEW)
+        yield Finding(
+            Validity.NOT_LOADED, "the client has not been reloaded since it got these files", ROTATE
+        )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from ...errors import Problem
-from ...observed.certificates.report_model import APPLICATION, MILD, CertReport, Flaw, Row, Validity
+from ...observed.certificates.report_model import APPLICATION, MILD, CertReport, Row, Validity, restated
 from ...pki.reasons import needs_attention
 from ...plan.step import Plan
 from ...values.finding import Finding
@@ -56,25 +56,27 @@ def about_certificates(report: CertReport, status: Status | None) -> Iterator[Fi
     if report.damaged:
         yield Finding("wrong-certificate", f"the certificate store cannot be read: {report.damaged}")
     explained = bool(status and status.state != "healthy")  # `status` says why a member shows none
-    rows_by_flaw: dict[tuple[Validity, str], list[Row]] = {}
+    rows_by_flaw: dict[tuple[str, Fix], list[Row]] = {}
     for row in report.rows:
         if explained and row.verdict is Validity.NOT_SEEN and row.role != APPLICATION:
             continue
         if flaw := _urgent_flaw(row, report):
-            rows_by_flaw.setdefault((flaw.verdict, flaw.fix), []).append(row)
+            rows_by_flaw.setdefault((flaw.code, flaw.fix), []).append(row)
     for (verdict, _), rows in rows_by_flaw.items():
         first = min(rows, key=lambda row: row.days or 0)
-        flaw = next(flaw for flaw in first.faults if flaw.verdict is verdict)
-        yield flaw.finding(
-            _names(rows), other_code="not-checked" if verdict is Validity.NOT_SEEN else "wrong-certificate"
+        flaw = next(flaw for flaw in first.faults if flaw.code == verdict)
+        yield restated(
+            flaw,
+            _names(rows),
+            other_code="not-checked" if verdict == Validity.NOT_SEEN else "wrong-certificate",
         )
 
 
-def _urgent_flaw(row: Row, report: CertReport) -> Flaw | None:
+def _urgent_flaw(row: Row, report: CertReport) -> Finding | None:
     if row.verdict not in MILD:
         return row.faults[0]
     if row.leaf and not row.is_withdrawn and needs_attention(row.leaf, report.taken):
-        return next((flaw for flaw in row.faults if flaw.verdict is Validity.EXPIRING), None)
+        return next((flaw for flaw in row.faults if flaw.code == Validity.EXPIRING), None)
     return None
 
 

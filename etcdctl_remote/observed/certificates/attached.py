@@ -6,10 +6,11 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from ...values.finding import Finding, Layer, consequences
+from ...values.fix import NO_FIX, Fix, by_hand, on_host, see
 from .expiry import EXPIRY_WINDOW
 from .leaf_checks import date_flaws
 from .on_node import OwnersCertificate
-from .report_model import CLIENT_CA, DISK, PEER_CA, Flaw, Row, Survey, Validity, worst_first
+from .report_model import CLIENT_CA, DISK, PEER_CA, Row, Survey, Validity, restated
 from .verification import anchors, has_namesake, usual_bundle
 
 
@@ -19,18 +20,15 @@ def rows(survey: Survey) -> Iterator[Row]:
         for file in (*on_node.attached_files, *on_node.other_clients):
             if file.is_unreadable and not file.is_used:
                 continue
-            left = file.leaf.not_after - survey.now if file.leaf else None
             flaws = [*_file_flaws(survey, node, file), *_issuer_flaws(survey, node, file)]
             if file.is_unknown and not file.leaf:
                 problem = "this program cannot parse it"
-                flaws.append(Flaw(Validity.NOT_SEEN, problem, "see its dates with openssl"))
+                flaws.append(Finding(Validity.NOT_SEEN, problem, by_hand("see its dates with openssl")))
             if file.missing_addresses:
                 flaws.append(wrong_names(node, file))
-            yield Row(
-                node, file.role, DISK, file.leaf, left=left, faults=worst_first(flaws), renew_by=file.renew
-            )
+            yield survey.judged(Row(node, file.role, DISK, file.leaf, renew_by=_renewal(node, file)), *flaws)
     for node, why in survey.unreachable.items():
-        yield Row(node, "server", DISK, faults=(Flaw(Validity.NOT_SEEN, why, "see `status`"),))
+        yield Row(node, "server", DISK, faults=(Finding(Validity.NOT_SEEN, why, see("status")),))
 
 
 def findings(survey: Survey) -> Iterator[Finding]:
@@ -41,25 +39,24 @@ def findings(survey: Survey) -> Iterator[Finding]:
         }
         for file in by_path.values():
             for flaw in _file_flaws(survey, node, file):
-                finding = flaw.finding(file.path, other_code="needs-repair").of(node, ": ")
+                finding = restated(flaw, file.path, other_code="needs-repair").of(node, ": ")
                 finding = replace(finding, topic=file.path, layer=Layer.CONNECTION)
-                if flaw.verdict is Validity.EXPIRED:
+                if flaw.code == Validity.EXPIRED:
                     finding = replace(
                         finding, layer=Layer.IDENTITY, explains=consequences([node], finding.code)
                     )
                 yield finding
 
 
-def wrong_names(node: str, file: OwnersCertificate) -> Flaw:
+def wrong_names(node: str, file: OwnersCertificate) -> Finding:
     """Describe a certificate that lacks an address which its member advertises."""
     addresses = ", ".join(file.missing_addresses)
     problem = f"it lacks {addresses}, so whoever connects to that address rejects it"
-    if file.extend:
-        return Flaw(Validity.WRONG_NAMES, problem, f"run `{file.extend}` on {node}")
-    return Flaw(Validity.WRONG_NAMES, problem, f"add {addresses} to {file.path} with the tool that issued it")
+    by_issuer = by_hand(f"add {addresses} to {file.path} with the tool that issued it")
+    return Finding(Validity.WRONG_NAMES, problem, on_host(node, file.extend) if file.extend else by_issuer)
 
 
-def _issuer_flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterator[Flaw]:
+def _issuer_flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterator[Finding]:
     """Compare a member's peer certificate, or one of its CA files, with the CAs that most members trust."""
     # The role of the CA files to compare with. Other roles get None, which no file has, so they are not judged.
     ca_role = {"peer": PEER_CA, PEER_CA: PEER_CA, CLIENT_CA: CLIENT_CA}.get(file.role)
@@ -71,19 +68,24 @@ def _issuer_flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterato
     if is_ca_file and not any(anchors([ca], file.bundle) for ca in usual):  # it has none of the usual CAs
         other_key = ", with the same name but another key" if has_namesake(usual, file.bundle) else ""
         problem = f"{file.path} holds another CA than most members trust{other_key}"
-        fix = f"copy that file from another member to {node}, and restart etcd"
-        yield Flaw(Validity.WRONG_ISSUER, problem, fix)
+        fix = by_hand(f"copy that file from another member to {node}").also("restart etcd")
+        yield Finding(Validity.WRONG_ISSUER, problem, fix)
     elif not is_ca_file and not anchors(file.bundle, usual):  # a peer certificate
         problem = f"{file.path} is not signed by the CA that most members trust, so they reject it"
-        yield Flaw(Validity.WRONG_ISSUER, problem, "replace it by a certificate from that CA")
+        yield Finding(Validity.WRONG_ISSUER, problem, by_hand("replace it by a certificate from that CA"))
 
 
-def _file_flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterator[Flaw]:
+def _file_flaws(survey: Survey, node: str, file: OwnersCertificate) -> Iterator[Finding]:
     if file.is_unreadable:
-        yield Flaw(Validity.UNREADABLE, "it is missing, or etcd cannot read it", f"put {file.path} back")
-    if file.leaf is None:
-        return
-    fix = f"run `{file.renew}` on {node}" if file.renew else f"renew {file.path} with the tool that issued it"
-    if file in survey.nodes[node].other_clients:
-        fix += ", or move it away if no client uses it"
-    yield from date_flaws(survey, node, file.leaf, ahead=None, window=survey.within or EXPIRY_WINDOW, fix=fix)
+        yield Finding(
+            Validity.UNREADABLE, "it is missing, or etcd cannot read it", by_hand(f"put {file.path} back")
+        )
+    if file.leaf:
+        fix = _renewal(node, file) or by_hand(f"renew {file.path} with the tool that issued it")
+        if file in survey.nodes[node].other_clients:
+            fix = fix.or_else("move it away if no client uses it")
+        yield from date_flaws(survey, node, file.leaf, fix, window=EXPIRY_WINDOW)
+
+
+def _renewal(node: str, file: OwnersCertificate) -> Fix:
+    return on_host(node, file.renew) if file.renew else NO_FIX

@@ -4,30 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from datetime import timedelta
-from enum import StrEnum
 
 from ...desired.inventory.durations import duration
 from ...pki import chain
 from ...pki.inspect import Leaf, is_adopted_leaf, lacking_names, read_leaf
 from ...pki.profiles import Kind, Profile, node_profiles
+from ...values.finding import Finding
+from ...values.fix import Fix, by_hand, run, steps, when
 from .pem_files import parse_bundle
-from .report_model import CLIENT_CA, CLIENT_INTERMEDIATE, PEER_CA, Flaw, Survey, Validity
+from .report_model import CLIENT_CA, CLIENT_INTERMEDIATE, PEER_CA, Survey, Validity
 
-ROTATE_CA = "`rotate-certs --ca`"
+DEPLOY = run("deploy").which("installs the files from the certificate store")
+ROTATE = run("rotate-certs")
+ROTATE_CA = run("rotate-certs", ca=True)
 BUNDLES = {CLIENT_CA: "ca.crt", PEER_CA: "peer-ca.crt"}
 CLOCK_TOLERANCE = timedelta(seconds=2)
 """The tolerance for the clocks of two healthy hosts, including the round trip."""
-
-
-class Advice(StrEnum):
-    """The two ways to replace a faulty leaf. Code compares them with `is`, so rewording them breaks nothing."""
-
-    DEPLOY = "`deploy` installs the files from the certificate store"
-    ROTATE = "`rotate-certs`"
-
-
-DEPLOY = Advice.DEPLOY
-ROTATE = Advice.ROTATE
 
 
 def stored_cas(survey: Survey, role: str) -> tuple[Leaf, ...]:
@@ -54,54 +46,62 @@ def signer_fingerprint(survey: Survey, role: str) -> str:
 
 
 def leaf_flaws(
-    survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: Advice, ahead: timedelta | None = None
-) -> Iterator[Flaw]:
+    survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: Fix, ahead: timedelta | None = None
+) -> Iterator[Finding]:
     """Check a leaf's dates, issuer, names and usages. `fix` is the advice for its flaws; `date_flaws` explains `ahead`."""
     renew = _advise_renewal(survey, kind, leaf) if fix is ROTATE else fix
-    yield from date_flaws(survey, node, leaf, ahead=ahead, window=survey.within or leaf.last_third, fix=renew)
+    yield from date_flaws(survey, node, leaf, renew, ahead)
     yield from _issuer_flaws(survey, node, kind, leaf, fix)
     profile = _profile(survey, node, kind)
     missing_names = lacking_names(leaf, profile) if profile else []
     if missing_names:
-        yield Flaw(Validity.WRONG_NAMES, f"it lacks {', '.join(missing_names)}", fix)
+        yield Finding(Validity.WRONG_NAMES, f"it lacks {', '.join(missing_names)}", fix)
     # A leaf that another installer made, and that came with `adopt`, need not have our usages.
     needed_usages = profile.usages if profile and not is_adopted_leaf(leaf, profile) else ()
     if missing_usages := [usage for usage in needed_usages if usage not in leaf.usages]:
         problem = f"it cannot be used as a {' and '.join(missing_usages)} certificate"
-        yield Flaw(Validity.WRONG_USAGES, problem, fix)
+        yield Finding(Validity.WRONG_USAGES, problem, fix)
 
 
-def _advise_renewal(survey: Survey, kind: Kind, leaf: Leaf) -> str:
+def _advise_renewal(survey: Survey, kind: Kind, leaf: Leaf) -> Fix:
     if survey.generation and leaf.not_after >= survey.generation.authorities.signer(kind).not_after:
         return ROTATE_CA  # the leaf ends with its CA, so a new leaf would last no longer
     if survey.within and survey.within > leaf.last_third:  # by default only the last third is renewed
-        return f"`rotate-certs --within {duration(survey.within)}`"
+        return run("rotate-certs", within=duration(survey.within))
     return ROTATE
 
 
 def date_flaws(
-    survey: Survey, node: str, leaf: Leaf, ahead: timedelta | None, window: timedelta, fix: str
-) -> Iterator[Flaw]:
-    """Check the dates. It is expiring within `window` of its end. The clock of `node` is `ahead` of this computer's."""
+    survey: Survey,
+    node: str,
+    leaf: Leaf,
+    fix: Fix,
+    ahead: timedelta | None = None,
+    window: timedelta | None = None,
+) -> Iterator[Finding]:
+    """Check the dates. The clock of `node` is `ahead` of this computer's.
+
+    Unless the survey says otherwise, it is expiring within `window` of its end, or by default in its last third.
+    """
     host_time = survey.now + (ahead or timedelta())
     clock = f"by the clock of {node}, which shows {host_time:%Y-%m-%d %H:%M} UTC"
     if leaf.not_after <= survey.now:
-        yield Flaw(Validity.EXPIRED, f"expired on {leaf.not_after:%Y-%m-%d %H:%M} UTC", fix)
+        yield Finding(Validity.EXPIRED, f"expired on {leaf.not_after:%Y-%m-%d %H:%M} UTC", fix)
     elif leaf.not_after <= host_time:
-        yield Flaw(Validity.EXPIRED, f"expired {clock}", f"correct the clock of {node}")
+        yield Finding(Validity.EXPIRED, f"expired {clock}", by_hand(f"correct the clock of {node}"))
     elif host_time + CLOCK_TOLERANCE < leaf.not_before:
         begins = f"valid from {leaf.not_before:%Y-%m-%d %H:%M} UTC"
         if leaf.not_before <= survey.now:
             problem = f"{begins}, still in the future {clock}"
-            yield Flaw(Validity.NOT_YET_VALID, problem, f"correct the clock of {node}")
+            yield Finding(Validity.NOT_YET_VALID, problem, by_hand(f"correct the clock of {node}"))
         else:
-            yield Flaw(Validity.NOT_YET_VALID, begins, f"check the clocks; {fix}")
-    elif leaf.not_after - survey.now <= window:
+            yield Finding(Validity.NOT_YET_VALID, begins, by_hand("check the clocks").then(fix))
+    elif leaf.not_after - survey.now <= (survey.within or window or leaf.last_third):
         left = leaf.days_left(survey.now)
-        yield Flaw(Validity.EXPIRING, f"expires on {leaf.not_after:%Y-%m-%d}, in {left} days", fix)
+        yield Finding(Validity.EXPIRING, f"expires on {leaf.not_after:%Y-%m-%d}, in {left} days", fix)
 
 
-def _issuer_flaws(survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: str) -> Iterator[Flaw]:
+def _issuer_flaws(survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: Fix) -> Iterator[Finding]:
     """Report a leaf whose issuer is missing from a CA bundle, or is no longer the CA that signs."""
     role = PEER_CA if kind is Kind.PEER else CLIENT_CA
     on_node = survey.nodes.get(node)
@@ -116,12 +116,12 @@ def _issuer_flaws(survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: str) -
         if cas and not chain.leads_to(leaf.certificate, intermediates, [ca.certificate for ca in cas])
     ]
     if without_issuer:
-        yield Flaw(Validity.WRONG_ISSUER, f"{leaf.issuer} is not in {' or in '.join(without_issuer)}", fix)
+        yield Finding(Validity.WRONG_ISSUER, f"{leaf.issuer} is not in {' or in '.join(without_issuer)}", fix)
     elif survey.generation:
         signer = survey.generation.authorities.signer(kind)
         if not signer.has_signed(leaf.certificate, intermediates):
             problem = f"signed by {leaf.issuer}, but the current CA is {signer.common_name}"
-            yield Flaw(Validity.WRONG_ISSUER, problem, fix)
+            yield Finding(Validity.WRONG_ISSUER, problem, fix)
 
 
 def _intermediates(survey: Survey, node: str, kind: Kind) -> tuple[Leaf, ...]:
@@ -138,7 +138,7 @@ def _profile(survey: Survey, node: str, kind: Kind) -> Profile | None:
     return node_profiles(survey.cluster, spec)[kind] if spec.address else None
 
 
-def remedy(survey: Survey, node: str, kind: Kind, leaf: Leaf | None) -> Advice:
+def remedy(survey: Survey, node: str, kind: Kind, leaf: Leaf | None) -> Fix:
     """Advise how to fix a leaf on a node: install the store's if that one is fine, else issue a new one."""
     stored = stored_leaf(survey, node, kind)
     if stored is None or (leaf and leaf.fingerprint == stored.fingerprint):
@@ -150,10 +150,9 @@ def stored_leaf(survey: Survey, node: str, kind: Kind) -> Leaf | None:
     return survey.generation.leaves.get((node, kind)) if survey.generation else None
 
 
-def advise_newer_store(survey: Survey) -> str:
-    return (
-        f"another copy of certs/{survey.cluster.name} may be newer: get that copy; if there is none, {DEPLOY}"
-    )
+def advise_newer_store(survey: Survey) -> Fix:
+    newer_copy = when(f"because another copy of certs/{survey.cluster.name} may be newer", "get that copy")
+    return steps(newer_copy, when("if there is none", DEPLOY))
 
 
 def port(survey: Survey, kind: Kind) -> int:

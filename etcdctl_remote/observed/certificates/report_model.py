@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
 from ...values.finding import Finding
-from ...values.fix import by_hand
+from ...values.fix import NO_FIX, Fix
 
 if TYPE_CHECKING:
     from ...desired.inventory.model import ClusterSpec
@@ -31,7 +31,7 @@ PEER_INTERMEDIATE = "peer intermediate CA"
 
 
 class Validity(StrEnum):
-    """The state of a certificate at one place, the most serious last."""
+    """The state of a certificate at one place, the most serious last. It is the code of a finding in a `Row`."""
 
     OK = "ok"
     REVOKED = "revoked"
@@ -58,27 +58,17 @@ class Validity(StrEnum):
     EXPIRED = "expired"
 
 
-SEVERITY = {verdict: number for number, verdict in enumerate(Validity)}
+SEVERITY: Mapping[str, int] = {verdict: number for number, verdict in enumerate(Validity)}
 MILD = frozenset({Validity.OK, Validity.REVOKED, Validity.RETIRED, Validity.EXPIRING, Validity.NOT_LOADED})
 """Verdicts that are not a failure by themselves."""
 
 
-@dataclass(frozen=True)
-class Flaw:
-    """One problem of a certificate: what was seen, and what to do."""
-
-    verdict: Validity
-    symptom: str
-    fix: str
-    store_is_behind: bool = False
-    """Whether the node has something newer than the certificate store."""
-
-    def finding(self, subject: str, other_code: str) -> Finding:
-        """Report this flaw of `subject` outside the table of `certs`. `other_code` is for a flaw that is not about dates."""
-        code = "certificate-expired" if self.verdict is Validity.EXPIRED else other_code
-        if self.verdict is Validity.EXPIRING:
-            code = "certificate-expiring"
-        return Finding(code, f"{subject}: {self.symptom}", by_hand(self.fix))
+def restated(fault: Finding, subject: str, other_code: str) -> Finding:
+    """Report a fault of `subject` outside the table of `certs`. `other_code` is for a fault that is not about dates."""
+    code = "certificate-expired" if fault.code == Validity.EXPIRED else other_code
+    if fault.code == Validity.EXPIRING:
+        code = "certificate-expiring"
+    return Finding(code, f"{subject}: {fault.problem}", fault.fix)
 
 
 @dataclass(frozen=True)
@@ -92,13 +82,13 @@ class Row:
     leaf: Leaf | None = None
     left: timedelta | None = None
     """The time until it expires, by this computer's clock."""
-    faults: tuple[Flaw, ...] = ()
+    faults: tuple[Finding, ...] = ()
     """The gravest first."""
     signs: bool = False
     """Whether it is the CA that signs new certificates."""
     file: File | None = None
     """Owner and mode on the node's disk."""
-    renew_by: str = ""
+    renew_by: Fix = NO_FIX
     """The command that renews the certificate; empty if the usual `rotate-certs` for nodes or CAs does."""
 
     @property
@@ -108,7 +98,7 @@ class Row:
 
     @property
     def verdict(self) -> Validity:
-        return self.faults[0].verdict if self.faults else Validity.OK
+        return Validity(self.faults[0].code) if self.faults else Validity.OK
 
     @property
     def is_withdrawn(self) -> bool:
@@ -142,6 +132,11 @@ class Survey:
     applications: tuple[Issued, ...] = ()
     hints: Mapping[str, str] = field(default_factory=dict)
     """What to do about hosts that could not be checked, if known."""
+
+    def judged(self, row: Row, *faults: Finding) -> Row:
+        """Give a row its time left and these faults. Equally serious ones keep their order."""
+        left = row.leaf.not_after - self.now if row.leaf else None
+        return replace(row, left=left, faults=tuple(sorted(faults, key=lambda fault: -SEVERITY[fault.code])))
 
 
 @dataclass(frozen=True)
@@ -181,8 +176,3 @@ class CertReport:
 
     def failing(self, within: timedelta) -> tuple[Row, ...]:
         return tuple(row for row in self.rows if row.failing(within))
-
-
-def worst_first(faults: Iterable[Flaw]) -> tuple[Flaw, ...]:
-    """Sort the most serious first; equally serious faults keep their order."""
-    return tuple(sorted(faults, key=lambda fault: -SEVERITY[fault.verdict]))

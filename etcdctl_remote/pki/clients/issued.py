@@ -8,7 +8,6 @@ An entry is written once and never changed. So revocations are kept elsewhere: i
 from __future__ import annotations
 
 import json
-import shlex
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
@@ -16,6 +15,7 @@ from datetime import datetime
 from pathlib import Path
 
 from ...errors import UsageError
+from ...values.commands import TaskCall
 from ...values.secret import Secret
 from .. import reading
 from ..authority import RESTORE, Credential
@@ -61,24 +61,20 @@ class Issued:
         revoked = self.leaf.serial in generation.revocations.serials
         return self.valid(now) and not revoked and self.leaf.trusted_by(generation.ca_bundle)
 
-    def reissue_command(self, folder: str = "") -> str:
+    def reissue_command(self, folder: str = "") -> TaskCall:
         """The command that issues a certificate like this one, into `folder` if one is given."""
         if self.from_inventory:
-            return "rotate-certs"
-        words = ["certs.issue", "--name", self.name]
-        if self.kind:
-            words += ["--kind", self.kind]
-        if self.leaf.usages and self.leaf.usages != ("client",):
-            words += ["--usage", ",".join(self.leaf.usages)]
-        if names := sorted(name for name in self.leaf.names if not name.startswith("urn:")):
-            words += ["--names", ",".join(names)]
-        if self.days:
-            words += ["--days", str(self.days)]
-        if folder:
-            words += ["--out", folder]
-        if not self.key_pem:
-            words += ["--csr", "FILE"]
-        return shlex.join(words)
+            return TaskCall("rotate-certs")
+        return TaskCall.of(
+            "certs.issue",
+            name=self.name,
+            kind=self.kind,
+            usage=None if self.leaf.usages == ("client",) else ",".join(self.leaf.usages),
+            names=",".join(sorted(name for name in self.leaf.names if not name.startswith("urn:"))),
+            days=self.days,
+            out=folder,
+            csr=None if self.key_pem else "FILE",
+        )
 
 
 def read_register(root: Path) -> tuple[Issued, ...]:

@@ -50,7 +50,7 @@ from etcdctl_remote.features.status.watch.timeline import Counters, MemberReadin
 from etcdctl_remote.features.status.watch.watch import Watch
 from etcdctl_remote.features.upkeep import views as alarms
 from etcdctl_remote.features.upkeep.alarms import Alarms
-from etcdctl_remote.observed.certificates.report_model import CertReport, Flaw, Row, Validity
+from etcdctl_remote.observed.certificates.report_model import CertReport, Row, Validity
 from etcdctl_remote.observed.data.copies import CopyKind, DataCopy, rank
 from etcdctl_remote.observed.health import EndpointHealth, HealthReport, MemberView, StatusRow
 from etcdctl_remote.observed.host.findings import CheckResult, Grade
@@ -252,7 +252,9 @@ def _certificates(sample):
     ca = replace(leaf, subject=f"{sample.cluster} etcd peer CA 5a6b7c8d")
     rows = [Row("-", "peer CA", "laptop", ca, left=10 * YEAR, faults=(), signs=True)]
     for node, host in sample.hosts.items():
-        flaws = (Flaw(Validity.WRONG_NAMES, f"it lacks {host}", "`deploy`"),) if node == sample.bad else ()
+        flaws = (
+            (Finding(Validity.WRONG_NAMES, f"it lacks {host}", run("deploy")),) if node == sample.bad else ()
+        )
         rows += [Row(node, "peer CA", "disk", ca, left=10 * YEAR, faults=(), signs=True)]
         rows += [
             Row(node, "server", place, leaf, left=YEAR, faults=flaws)

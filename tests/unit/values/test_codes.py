@@ -130,6 +130,8 @@ def texts(value: ast.expr, module: ast.Module) -> Iterator[str]:
             yield text
         case ast.IfExp():
             yield from (*texts(value.body, module), *texts(value.orelse, module))
+        case ast.Attribute(value=ast.Name(id="Validity")):
+            pass  # the verdicts on certificates have a list of their own
         case ast.Name(id=name):
             for each in assigned_values(name, find_all(module, ast.Assign)):
                 yield from texts(each, module)

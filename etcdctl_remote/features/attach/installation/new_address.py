@@ -10,6 +10,7 @@ from ....desired.inventory.model import ClusterSpec
 from ....engine.installation.discovery.found import FoundEtcd
 from ....observed.certificates.attached import wrong_names
 from ....observed.certificates.on_node import NodeCertificates
+from ....observed.certificates.report_model import restated
 from ....observed.connectivity.attempt import Destination, try_port
 from ....observed.connectivity.wire import LINK_SECONDS
 from ....observed.diagnosis.start_sources import SourceKind, StartSource, launch
@@ -71,8 +72,8 @@ class AddressCheck:
         files = self.certificates[name].attached_files if name in self.certificates else ()
         by_path = {file.path: file for file in files if file.missing_addresses}  # two roles may share a file
         for file in by_path.values():
-            finding = (
-                wrong_names(name, file).finding(file.path, other_code="wrong-certificate").of(name, ": ")
+            finding = restated(wrong_names(name, file), file.path, other_code="wrong-certificate").of(
+                name, ": "
             )
             for_clients = file.path == etcd.flags.get("cert-file")
             yield AddressFault(

@@ -21,12 +21,12 @@ from ....observed.certificates.report_model import (
     MILD,
     PEER_CA,
     PEER_INTERMEDIATE,
+    SEVERITY,
     CertReport,
-    Flaw,
     Row,
     Validity,
-    worst_first,
 )
+from ....values.fix import Fix, by_hand, run
 
 FINGERPRINT_DIGITS = 8  # in the table; the document has all of them
 _NO_NODE = "-"  # the `Row.node` of a CA in the certificate store
@@ -36,7 +36,7 @@ _SHOWN_CA_ROLES = {
     CLIENT_INTERMEDIATE: "client intermediate",
     PEER_INTERMEDIATE: "peer intermediate",
 }
-_VERDICT_WORDS = {Validity.OPEN_KEY: "exposed key"}
+_VERDICT_WORDS: Mapping[str, str] = {Validity.OPEN_KEY: "exposed key"}
 """Verdicts that the table words differently. JSON has the verdict itself."""
 _LEAF_HEADINGS = ("NODE", "ROLE", "WHERE", "EXPIRES", ">DAYS", "SHA256", "VERDICT")
 _AUTHORITY_HEADINGS = ("CA", "FOR", "WHERE", "EXPIRES", ">DAYS", "SHA256", "VERDICT")
@@ -158,16 +158,15 @@ def _describe_faults(row: Row) -> str:
     """List all faults at one place. The most serious comes first, with its details."""
     if not row.faults:
         return ""
-    first, *others = (_VERDICT_WORDS.get(fault.verdict, str(fault.verdict)) for fault in row.faults)
-    return "; ".join([f"{first}: {row.faults[0].symptom}", *others])
+    first, *others = (_VERDICT_WORDS.get(fault.code, fault.code) for fault in row.faults)
+    return "; ".join([f"{first}: {row.faults[0].problem}", *others])
 
 
 def _fixes(rows: Iterable[Row]) -> Iterable[Cell]:
     """List each fix once, with the certificates it concerns; the most serious first."""
-    faults: list[tuple[Flaw, Row]] = [(fault, row) for row in rows for fault in row.faults if fault.fix]
-    order = {fault: number for number, fault in enumerate(worst_first(fault for fault, _ in faults))}
-    rows_by_fix: dict[str, list[Row]] = {}
-    for fault, row in sorted(faults, key=lambda pair: order[pair[0]]):
+    faults = [(fault, row) for row in rows for fault in row.faults if fault.fix]
+    rows_by_fix: dict[Fix, list[Row]] = {}
+    for fault, row in sorted(faults, key=lambda pair: -SEVERITY[pair[0].code]):
         rows_by_fix.setdefault(fault.fix, []).append(row)
     for fix, fixed_rows in rows_by_fix.items():
         yield Cell(f"→ {_names(fixed_rows)}: {fix}", "yellow")
@@ -185,7 +184,7 @@ def _names(rows: Iterable[Row]) -> str:
 def _failure_lines(report: CertReport, limit: timedelta) -> Iterable[Cell]:
     """List what fails `--fail-within`: first the faulty certificates, then those that only expire too soon, with a fix."""
     faulty: list[Row] = []
-    expiring_by_fix: dict[str, list[Row]] = {}
+    expiring_by_fix: dict[Fix, list[Row]] = {}
     for row in report.failing(limit):
         if row.verdict in MILD:  # no fault by itself, so the row fails only by its expiry date
             expiring_by_fix.setdefault(_advise_renewal(report, row, limit), []).append(row)
@@ -197,19 +196,17 @@ def _failure_lines(report: CertReport, limit: timedelta) -> Iterable[Cell]:
         yield Cell(f"fails: {_names(rows)}: expires within {duration(limit)}: {fix}", "red")
 
 
-def _advise_renewal(report: CertReport, row: Row, limit: timedelta) -> str:
+def _advise_renewal(report: CertReport, row: Row, limit: timedelta) -> Fix:
     """Name the command that issues a certificate valid beyond the limit, or say that none can."""
-    if row.renew_by:
-        return f"`{row.renew_by}`"
-    if not report.from_store:
-        return "renew it with the tool that issued it"
+    if row.renew_by or not report.from_store:
+        return row.renew_by or by_hand("renew it with the tool that issued it")
     key = "ca_days" if row.authority else "leaf_days"
     days = report.ca_days if row.authority else report.leaf_days
     if days and limit >= timedelta(days=days):
-        return (
+        return by_hand(
             f"a new one would too, because `pki.{key}` is {days}; lower --fail-within, or raise that setting"
         )
-    return "`rotate-certs --ca`" if row.authority else f"`rotate-certs --within {duration(limit)}`"
+    return run("rotate-certs", ca=True) if row.authority else run("rotate-certs", within=duration(limit))
 
 
 def _first_to_expire(row: Row) -> str:
@@ -249,7 +246,7 @@ def _row_document(row: Row, limit: timedelta | None) -> Mapping[str, object]:
         "place": row.place,
         "verdict": str(row.verdict),
         "faults": [
-            {"verdict": str(fault.verdict), "seen": fault.symptom, "do": fault.fix} for fault in row.faults
+            {"verdict": str(fault.code), "seen": fault.problem, "do": str(fault.fix)} for fault in row.faults
         ],
         "failing": failing,
         "days_left": row.days,

@@ -105,7 +105,7 @@ def test_root_ca_alone_gives_no_intermediate_rows() -> None:
 @pytest.mark.parametrize(
     ("outside", "fix"),
     [
-        (False, "`rotate-certs --ca`"),
+        (False, "run `rotate-certs --ca`"),
         (True, "ask the owner of the CA for a new intermediate, then run `rotate-certs --force`"),
     ],
 )
@@ -113,7 +113,7 @@ def test_expiring_or_expired_intermediate_is_reported(outside: bool, fix: str) -
     # The intermediate lasts 1000 days.
     survey = survey_of(with_intermediate(outside=outside), age=990 * DAY)
     rows = intermediate_rows(survey)
-    assert {(row.verdict, row.faults[0].fix) for row in rows} == {(Validity.EXPIRING, fix)}
+    assert {(row.verdict, str(row.faults[0].fix)) for row in rows} == {(Validity.EXPIRING, fix)}
 
     # `failing(span)` is true of what expires within that span. Here 400 days are left.
     cert_report = report(survey_of(with_intermediate(outside=outside), age=600 * DAY))
@@ -161,10 +161,10 @@ def test_certificate_file_without_the_intermediate_is_reported() -> None:
     rows = {(row.node, row.place, row.verdict): row for row in intermediate_rows(survey) if row.faults}
     assert set(rows) == {("n2", "disk", Validity.MISSING), ("n2", "wire:2379", Validity.MISSING)}
     disk, served = rows.values()
-    assert "server.crt lacks this CA" in disk.faults[0].symptom
-    assert "does not send this CA on port 2379" in served.faults[0].symptom
-    assert {row.faults[0].fix for row in rows.values()} == {
-        "`deploy` installs the files from the certificate store"
+    assert "server.crt lacks this CA" in disk.faults[0].problem
+    assert "does not send this CA on port 2379" in served.faults[0].problem
+    assert {str(row.faults[0].fix) for row in rows.values()} == {
+        "run `deploy`, which installs the files from the certificate store"
     }
 
 

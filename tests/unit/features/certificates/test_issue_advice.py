@@ -105,7 +105,7 @@ def test_json_gateway_clients_get_a_certificate_without_a_common_name(
     assert len(certificate.subject.rdns) == 0
     assert certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).critical
     assert "db: no common name, serial" in applications.issued_text(spec, issuance)
-    assert read_register(store_root(spec))[0].reissue_command() == f"certs.issue --name db --kind {kind}"
+    assert str(read_register(store_root(spec))[0].reissue_command()) == f"certs.issue --name db --kind {kind}"
     again = export(spec, IssueOptions(out=str(tmp_path / "again"), name="db"), NOW)
     assert again.certificate.leaf == issuance.certificate.leaf
 
@@ -162,11 +162,11 @@ def test_root_name_gets_a_warning_and_validity_is_capped_by_the_ca(spec: Cluster
 
 def test_reissue_command_repeats_kind_usage_names_and_csr(spec: ClusterSpec, tmp_path: Path) -> None:
     options = IssueOptions("a", kind="patroni", usage="server,client", names="b.example.net,10.0.0.9")
-    assert issue(spec, options, NOW).certificate.reissue_command() == (
+    assert str(issue(spec, options, NOW).certificate.reissue_command()) == (
         "certs.issue --name a --kind patroni --usage server,client --names 10.0.0.9,b.example.net"
     )
     issued = issue(spec, IssueOptions("app", csr=write_csr(tmp_path)), NOW).certificate
-    assert issued.reissue_command() == "certs.issue --name app --csr FILE"
+    assert str(issued.reissue_command()) == "certs.issue --name app --csr FILE"
 
 
 @pytest.mark.parametrize("kind", ["", "prometheus", "patroni"])
@@ -186,12 +186,14 @@ def test_reissue_command_repeats_the_requested_days(spec: ClusterSpec) -> None:
     issue(spec, IssueOptions("short", kind="patroni", days=7), NOW)
     issue(spec, IssueOptions("usual", usage="client,server", names="a.example"), NOW)
     short, usual = read_register(store_root(spec))
-    assert short.reissue_command() == "certs.issue --name short --kind patroni --days 7"
-    assert usual.reissue_command() == "certs.issue --name usual --usage server,client --names a.example"
+    assert str(short.reissue_command()) == "certs.issue --name short --kind patroni --days 7"
+    assert str(usual.reissue_command()) == "certs.issue --name usual --usage server,client --names a.example"
 
     # An entry that does not record the days.
     meta = store_root(spec) / "issued" / short.number / "issued.json"
     metadata = json.loads(meta.read_text())
     del metadata["days"]
     meta.write_text(json.dumps(metadata))
-    assert read_register(store_root(spec))[0].reissue_command() == "certs.issue --name short --kind patroni"
+    assert (
+        str(read_register(store_root(spec))[0].reissue_command()) == "certs.issue --name short --kind patroni"
+    )

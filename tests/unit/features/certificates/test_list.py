@@ -82,7 +82,9 @@ def test_unreachable_hosts_are_listed_with_their_reasons(folder: Path) -> None:
         report = certs(open_session(folder, answer, unreachable=GONE))
         assert set(report.unreachable) == {"n1", "n2", "n3"}
         assert report.unreachable["n3"] == "no route to host"
-        assert {fault.fix for row in report.rows if row.node == "n3" for fault in row.faults} == {"is it up?"}
+        assert {str(fault.fix) for row in report.rows if row.node == "n3" for fault in row.faults} == {
+            "is it up?"
+        }
         # n2 was connected, but its command failed.
         assert ("disk", Validity.NOT_SEEN) in verdicts(report, "n2")
         assert sum(row.place == "laptop" for row in report.rows) == 2 + 3 * 3  # 2 CAs; 3 leaves for each node

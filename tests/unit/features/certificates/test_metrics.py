@@ -16,7 +16,9 @@ from etcdctl_remote.engine.session import prometheus
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.features.certificates import metrics
 from etcdctl_remote.features.certificates.report_rows import judge
-from etcdctl_remote.observed.certificates.report_model import CertReport, Flaw, Row, Survey, Validity
+from etcdctl_remote.observed.certificates.report_model import CertReport, Row, Survey, Validity
+from etcdctl_remote.values.finding import Finding
+from etcdctl_remote.values.fix import run
 from tests.unit.observed.certificates.certificate_states import BORN, healthy_certificates, with_files
 
 # A label is name="value". In the value, a backslash, a quote and a newline must be escaped.
@@ -90,7 +92,7 @@ def test_missing_certificate_sets_the_ok_metric_to_zero() -> None:
 def test_two_cas_with_the_same_labels_give_one_sample() -> None:
     """A duplicate label set invalidates the whole file, so only the worse result is written."""
     good = Row("n1", role="peer CA", place="disk")
-    bad = replace(good, faults=(Flaw(Validity.MISSING, symptom="x", fix="y"),))
+    bad = replace(good, faults=(Finding(Validity.MISSING, "x"),))
     rows = (good, bad, good)
     values = parse_samples(metrics.exposition(CertReport("demo", BORN, rows)))
     assert values["etcdctl_remote_ca_ok", 'cluster="demo",node="n1",role="peer CA",place="disk"'] == 0
@@ -127,6 +129,6 @@ def test_unwritable_metrics_file_is_a_usage_error(tmp_path: Path) -> None:
 
 def test_a_port_that_shows_no_certificate_is_not_reported_as_a_wrong_one() -> None:
     stopped = Row(
-        "n2", "server", "wire:2379", faults=(Flaw(Validity.NOT_SEEN, "etcd is not running", "`start`"),)
+        "n2", "server", "wire:2379", faults=(Finding(Validity.NOT_SEEN, "etcd is not running", run("start")),)
     )
     assert "certificate_ok{" not in metrics.exposition(CertReport("demo", BORN, (stopped,), unreachable={}))

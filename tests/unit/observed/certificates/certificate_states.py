@@ -147,4 +147,4 @@ OTHER_CA = Authority.create("another CA", "ecdsa-p256", 3650, BORN)
 
 
 def fault_text(row: Row) -> str:
-    return " | ".join(f"{fault.verdict}: {fault.symptom} → {fault.fix}" for fault in row.faults)
+    return " | ".join(f"{fault.code}: {fault.problem} → {fault.fix}" for fault in row.faults)

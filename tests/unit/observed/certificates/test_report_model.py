@@ -79,7 +79,7 @@ def test_leaf_is_ok_expiring_or_expired_by_its_remaining_days(
         row = judged_rows(survey)["n2", "peer", place]
         assert str(row.verdict) == verdict
         assert row.days == 365 - days
-        assert [fault.fix for fault in row.faults] == (["`rotate-certs`"] if verdict != "ok" else [])
+        assert [str(fault.fix) for fault in row.faults] == (["run `rotate-certs`"] if verdict != "ok" else [])
 
 
 def test_a_ca_is_due_when_its_leaves_would_be_cut_short() -> None:
@@ -94,8 +94,8 @@ def test_a_ca_is_due_when_its_leaves_would_be_cut_short() -> None:
 
     # 250 days later the leaf is expiring too, and only a new CA helps.
     ending = judged_rows(replace(fresh_leaf, now=late + 250 * DAY))
-    assert fault_text(ending["n1", "server", "disk"]).endswith("in 100 days → `rotate-certs --ca`")
-    assert fault_text(ending["-", "client CA", "laptop"]).endswith("→ `rotate-certs --ca`")
+    assert fault_text(ending["n1", "server", "disk"]).endswith("in 100 days → run `rotate-certs --ca`")
+    assert fault_text(ending["-", "client CA", "laptop"]).endswith("→ run `rotate-certs --ca`")
     assert fault_text(judged_rows(fresh_leaf)["n1", "client CA", "disk"]).startswith("expiring")
 
 
@@ -113,7 +113,7 @@ def test_lagging_node_clock_makes_certificates_not_yet_valid_there() -> None:
 def test_node_clock_far_ahead_makes_certificates_expired_there() -> None:
     rows = judged_rows(with_node(healthy_certificates(), "n2", clock_ahead=366 * DAY))
     assert "expired by the clock of n2" in fault_text(rows["n2", "server", "wire:2379"])
-    assert rows["n2", "server", "wire:2379"].faults[0].fix == "correct the clock of n2"
+    assert str(rows["n2", "server", "wire:2379"].faults[0].fix) == "correct the clock of n2"
     assert not rows["n2", "server", "laptop"].faults
 
 
@@ -126,7 +126,7 @@ def test_certificate_dated_in_the_future_is_not_yet_valid() -> None:
     survey = with_leaf(healthy_certificates(), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 2 * DAY))
     row = judged_rows(survey)["n1", "server", "disk"]
     assert str(row.verdict) == "not yet valid"
-    assert "check the clocks" in row.faults[0].fix
+    assert "check the clocks" in str(row.faults[0].fix)
 
 
 # -- content ---------------------------------------------------------------------------------
@@ -138,10 +138,10 @@ def test_missing_names_are_reported_and_extra_names_ignored() -> None:
     )
     row = judged_rows(survey)["n1", "peer", "wire:2380"]
     assert (
-        "wrong names: it lacks 10.0.0.1 → `deploy` installs the files from the certificate store"
+        "wrong names: it lacks 10.0.0.1 → run `deploy`, which installs the files from the certificate store"
         in fault_text(row)
     )
-    assert [str(fault.verdict) for fault in row.faults] == ["wrong names", "differs from laptop"]
+    assert [str(fault.code) for fault in row.faults] == ["wrong names", "differs from laptop"]
     assert "more" not in fault_text(row)
 
     # The inventory has a name that no certificate has yet.
@@ -149,7 +149,7 @@ def test_missing_names_are_reported_and_extra_names_ignored() -> None:
     wider = replace(healthy_certificates(), cluster=replace(CLUSTER, nodes=(node, *CLUSTER.nodes[1:])))
     assert (
         fault_text(judged_rows(wider)["n1", "server", "disk"])
-        == "wrong names: it lacks new.example → `rotate-certs`"
+        == "wrong names: it lacks new.example → run `rotate-certs`"
     )
 
     # The inventory names an interface, whose address was not looked up.
@@ -182,7 +182,7 @@ def test_leaf_of_the_previous_ca_gets_advice_to_rotate() -> None:
     both = stored.ca_bundle + OTHER_CA.certificate
     survey = healthy_certificates(replace(stored, authorities=new, ca_bundle=both))
     rows = judged_rows(survey)
-    assert f", but the current CA is {OTHER_CA.common_name} → `rotate-certs`" in fault_text(
+    assert f", but the current CA is {OTHER_CA.common_name} → run `rotate-certs`" in fault_text(
         rows["n1", "server", "disk"]
     )
     assert not rows["n1", "peer", "disk"].faults
@@ -230,7 +230,7 @@ def test_stopped_members_disk_is_checked_and_its_ports_are_not_seen() -> None:
     closed = Wire(Served(error="Connection refused"), Served(error="Connection refused"))
     rows = judged_rows(with_node(healthy_certificates(), "n1", running=False, wire=closed))
     assert fault_text(rows["n1", "peer", "wire:2380"]) == (
-        "not seen: etcd is not running → `logs --node n1`, then `start`"
+        "not seen: etcd is not running → see `logs --node n1`, then run `start`"
     )
     assert not rows["n1", "peer", "disk"].faults
 
@@ -239,7 +239,7 @@ def test_host_without_etcd_gets_advice_to_deploy() -> None:
     closed = Wire(Served(error="Connection refused"), Served(error="Connection refused"))
     rows = judged_rows(with_node(healthy_certificates(), "n1", files={}, running=False, wire=closed))
     for role, place in (("server", "disk"), ("client CA", "disk"), ("peer", "wire:2380")):
-        assert "etcd is not installed on n1 → `deploy`" in fault_text(rows["n1", role, place])
+        assert "etcd is not installed on n1 → run `deploy`" in fault_text(rows["n1", role, place])
 
 
 @pytest.mark.parametrize(
@@ -267,7 +267,7 @@ def test_leaf_that_was_never_issued_is_reported_as_missing() -> None:
     fewer = {slot: leaf for slot, leaf in stored.leaves.items() if slot != ("n2", Kind.PEER)}
     survey = replace(healthy_certificates(), generation=replace(stored, leaves=fewer))
     row = judged_rows(survey)["n2", "peer", "laptop"]
-    assert fault_text(row) == "missing: it was never issued → `deploy` issues it"
+    assert fault_text(row) == "missing: it was never issued → run `deploy`"
 
 
 # -- the whole report ------------------------------------------------------------------------
@@ -277,7 +277,7 @@ def test_faults_are_sorted_by_severity() -> None:
     pair = issue_leaf(Kind.SERVER, ca=OTHER_CA, at=BORN, dns=("x",), addresses=(), days=10)
     survey = replace(with_leaf(healthy_certificates(), Kind.SERVER, pair), now=BORN + 20 * DAY)
     row = judged_rows(survey)["n1", "server", "disk"]
-    assert [str(fault.verdict) for fault in row.faults] == [
+    assert [str(fault.code) for fault in row.faults] == [
         "expired",
         "wrong issuer",
         "wrong names",
@@ -307,7 +307,7 @@ def test_application_certificates_are_judged_by_dates_and_current_ca() -> None:
     survey = replace(healthy_certificates(now=BORN + 25 * DAY), applications=applications)
 
     rows = judged_rows(survey)
-    assert fault_text(rows["billing", "application", "laptop"]).endswith("→ `certs.issue --name billing`")
+    assert fault_text(rows["billing", "application", "laptop"]).endswith("→ run `certs.issue --name billing`")
     old = rows["old", "application", "laptop"]
     # A certificate of a former CA is still listed, but its expiry does not matter.
     assert (old.verdict, old.is_withdrawn, old.failing(4000 * DAY)) == (Validity.RETIRED, True, False)
@@ -320,7 +320,7 @@ def test_application_certificates_are_judged_by_dates_and_current_ca() -> None:
 
 def test_advice_repeats_the_requested_expiry_window() -> None:
     (fault,) = judged_rows(replace(healthy_certificates(), within=400 * DAY))["n1", "server", "disk"].faults
-    assert (fault.verdict, fault.fix) == (Validity.EXPIRING, "`rotate-certs --within 400d`")
+    assert (fault.code, str(fault.fix)) == (Validity.EXPIRING, "run `rotate-certs --within 400d`")
 
 
 def test_report_gives_the_first_expiry_and_the_failing_rows() -> None:

@@ -44,7 +44,7 @@ def test_newer_certificate_on_a_node_suggests_an_outdated_store() -> None:
     row = judged_rows(survey)["n1", "server", "disk"]
     assert fault_text(row).startswith(
         "differs from laptop: the certificate store has a different one, "
-        "which expires on 2031-05-17 → another copy"
+        "which expires on 2031-05-17 → because another copy"
     )
     assert not judged_rows(survey)["n1", "server", "laptop"].faults
 
@@ -55,10 +55,10 @@ def test_all_advice_asks_for_the_newer_store_if_a_node_is_ahead() -> None:
         healthy_certificates(now=BORN + 60 * DAY), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 30 * DAY)
     )
     rows = judge(with_files(survey, "n2", {"peer.crt": None}))
-    fixes = {fault.fix for row in rows for fault in row.faults if fault.verdict is not Validity.NOT_SEEN}
+    fixes = {str(fault.fix) for row in rows for fault in row.faults if fault.code != Validity.NOT_SEEN}
     assert fixes == {
-        "another copy of certs/demo may be newer: get that copy; if there is none, "
-        "`deploy` installs the files from the certificate store"
+        "because another copy of certs/demo may be newer, get that copy. If there is none, "
+        "run `deploy`, which installs the files from the certificate store"
     }
 
 
@@ -69,7 +69,7 @@ def test_served_certificate_that_differs_from_the_disk_is_reported() -> None:
     survey = healthy_certificates(stored)
     old = Wire(Served(generation().credential("n1", Kind.SERVER).certificate_pem, accepted=True), Served())
     rows = judged_rows(with_node(survey, "n1", wire=old))
-    assert [str(f.verdict) for f in rows["n1", "server", "wire:2379"].faults] == [
+    assert [str(f.code) for f in rows["n1", "server", "wire:2379"].faults] == [
         "differs from disk",
         "differs from laptop",
     ]
@@ -88,10 +88,10 @@ def test_mismatched_key_on_a_node_is_reported() -> None:
     }
     assert (
         fault_text(judged_rows(survey)["n1", "server", "wire:2379"])
-        == "not seen: alert → `deploy` installs the files from the certificate store"
+        == "not seen: alert → run `deploy`, which installs the files from the certificate store"
     )
     assert fault_text(judged_rows(survey)["n1", "server", "disk"]) == (
-        "wrong key: server.key is not the key of this certificate → `deploy` installs the files from the "
+        "wrong key: server.key is not the key of this certificate → run `deploy`, which installs the files from the "
         "certificate store"
     )
 
@@ -100,7 +100,7 @@ def test_mismatched_key_in_the_store_is_reported() -> None:
     """Nothing on the nodes is wrong, but the next write of these files would break a member."""
     pair = Credential(generation().credential("n1", Kind.PEER).certificate_pem, issue_leaf(Kind.PEER).key_pem)
     rows = judged_rows(replace(healthy_certificates(), generation=with_stored_leaf(Kind.PEER, pair)))
-    assert "belongs to another certificate → `rotate-certs`" in fault_text(rows["n1", "peer", "laptop"])
+    assert "belongs to another certificate → run `rotate-certs`" in fault_text(rows["n1", "peer", "laptop"])
 
 
 def test_world_readable_key_is_reported() -> None:
@@ -122,7 +122,7 @@ def test_deleted_file_is_reported_as_missing(name: str, where: tuple[str, str, s
     assert bad_verdicts(survey) == {where: "missing"}
     assert (
         fault_text(judged_rows(survey)[where])
-        == f"missing: {name} does not exist → `deploy` installs the files from the certificate store"
+        == f"missing: {name} does not exist → run `deploy`, which installs the files from the certificate store"
     )
 
 

@@ -1,7 +1,7 @@
 """`certs` as it is shown.
 
 A row is one certificate at one place: "laptop" is the certificate store, "disk" a node's file, and "wire:PORT" what the
-member serves. A `Flaw` has a kind, a detail and a fix. The second argument of a view is the limit: what expires within it
+member serves. A `Finding` has a kind, a detail and a fix. The second argument of a view is the limit: what expires within it
 fails.
 """
 
@@ -15,10 +15,12 @@ from syrupy.assertion import SnapshotAssertion
 
 from etcdctl_remote.console.terminal.style import ansi, plain
 from etcdctl_remote.features.certificates.views.certificates import CertificatesView, document
-from etcdctl_remote.observed.certificates.report_model import CertReport, Flaw, Row, Survey, Validity
+from etcdctl_remote.observed.certificates.report_model import CertReport, Row, Survey, Validity
 from etcdctl_remote.observed.member.member_state import Served, Wire
 from etcdctl_remote.pki.inspect import Leaf, read_leaf
 from etcdctl_remote.pki.profiles import Kind
+from etcdctl_remote.values.finding import Finding
+from etcdctl_remote.values.fix import by_hand, run, see
 from tests.unit.observed.certificates.certificate_states import (
     BORN,
     generation,
@@ -43,7 +45,7 @@ def leaf(subject: str, digest: str, days: int = 365) -> Leaf:
 
 
 def row(
-    node: str, role: str, place: str, certificate: Leaf | None, *faults: Flaw, signs: bool = False
+    node: str, role: str, place: str, certificate: Leaf | None, *faults: Finding, signs: bool = False
 ) -> Row:
     """Return a row as seen at `BORN`, when the certificates were issued. `signs` marks the CA that signs new ones."""
     return Row(
@@ -67,12 +69,14 @@ AUTHORITIES = tuple(
     for role, ca in (("client CA", CLIENT_CA), ("peer CA", PEER_CA))
     for node, place in (("-", "laptop"), ("n1", "disk"), ("n2", "disk"))
 )
-LACKS_NAMES = Flaw(
-    Validity.WRONG_NAMES, "it lacks 10.0.0.2, n2.example.net", "`deploy` puts the laptop's there"
+LACKS_NAMES = Finding(
+    Validity.WRONG_NAMES, "it lacks 10.0.0.2, n2.example.net", run("deploy").which("puts the laptop's there")
 )
-DIFFERS = Flaw(Validity.DIFFERS_FROM_LAPTOP, "not the laptop's", "`deploy` puts the laptop's there")
-PORT_CLOSED = Flaw(Validity.NOT_SEEN, "Connection refused", "`logs --node n2`, then `start`")
-HOST_UNREACHABLE = Flaw(Validity.NOT_SEEN, "no route to host", "make n3 reachable")
+DIFFERS = Finding(
+    Validity.DIFFERS_FROM_LAPTOP, "not the laptop's", run("deploy").which("puts the laptop's there")
+)
+PORT_CLOSED = Finding(Validity.NOT_SEEN, "Connection refused", see("logs", node="n2").then(run("start")))
+HOST_UNREACHABLE = Finding(Validity.NOT_SEEN, "no route to host", by_hand("make n3 reachable"))
 ROWS = (
     *AUTHORITIES,
     row("n3", "client CA", "disk", None, HOST_UNREACHABLE),
@@ -86,7 +90,7 @@ ROWS = (
         "peer",
         "laptop",
         PEER,
-        Flaw(Validity.EXPIRING, "ends on 2030-08-25, in 100 days", "`rotate-certs`"),
+        Finding(Validity.EXPIRING, "ends on 2030-08-25, in 100 days", run("rotate-certs")),
     ),
     row("n2", "peer", "disk", OTHER, LACKS_NAMES, DIFFERS),
     row("n2", "peer", "wire:2380", None, PORT_CLOSED),
@@ -107,7 +111,7 @@ def test_table_fits_100_columns_and_shows_faults_in_red(snapshot: SnapshotAssert
 
 
 def test_undeployed_cluster_gets_one_line_that_suggests_deploy() -> None:
-    gone = Flaw(Validity.MISSING, "etcd is not installed on n1", "`deploy`")
+    gone = Finding(Validity.MISSING, "etcd is not installed on n1", run("deploy"))
     text = CertificatesView(CertReport("demo", BORN, (row("n1", "server", "disk", None, gone),))).text(plain)
     assert text == "demo is not deployed yet, so it has no certificates. Next: `deploy`"
 
@@ -121,8 +125,8 @@ def test_expired_certificate_shows_its_expiry_date() -> None:
 def test_certificate_expiring_within_the_limit_names_the_renewal_command() -> None:
     rows = (row("n1", "server", "disk", leaf("x", "11112222", days=365)), AUTHORITIES[0])
     text = CertificatesView(CertReport("demo", BORN, rows), 4000 * DAY).text(plain)
-    assert "fails: n1 (server): expires within 4000d: `rotate-certs --within 4000d`" in text
-    assert "fails: laptop (client CA): expires within 4000d: `rotate-certs --ca`" in text
+    assert "fails: n1 (server): expires within 4000d: run `rotate-certs --within 4000d`" in text
+    assert "fails: laptop (client CA): expires within 4000d: run `rotate-certs --ca`" in text
 
 
 def test_no_renewal_is_advised_that_would_not_last() -> None:
@@ -141,7 +145,7 @@ def test_no_renewal_is_advised_that_would_not_last() -> None:
     short = CertReport(
         "demo", BORN, (row("n1", "server", "disk", leaf("x", "11112222", days=20)),), leaf_days=365
     )
-    assert "expires within 363d: `rotate-certs --within 363d`" in CertificatesView(short, 363 * DAY).text(
+    assert "expires within 363d: run `rotate-certs --within 363d`" in CertificatesView(short, 363 * DAY).text(
         plain
     )
 
@@ -172,7 +176,7 @@ def test_no_key_is_shown() -> None:
 
 def test_the_table_rewords_a_verdict_that_json_keeps() -> None:
     """Scripts compare the verdict."""
-    fault = Flaw(Validity.OPEN_KEY, "peer.key has mode 0644", "`deploy`")
+    fault = Finding(Validity.OPEN_KEY, "peer.key has mode 0644", run("deploy"))
     report = CertReport("demo", BORN, (row("n2", "peer", "disk", PEER, fault),))
     assert "exposed key: peer.key has mode 0644" in CertificatesView(report).text(plain)
     assert document(report)["verdict"] == "open key"
