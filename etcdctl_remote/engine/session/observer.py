@@ -26,7 +26,6 @@ from ...observed.diagnosis.member_lists import lists_member_without_node, withou
 from ...observed.diagnosis.next_start import NextStart
 from ...observed.diagnosis.other_clusters import inventory_cluster_id
 from ...observed.diagnosis.split import is_split_under_one_id, without_answers
-from ...observed.host.addresses import AddressFault
 from ...observed.host.owners_files import Reader
 from ...observed.member.answers import SECONDS, TIMEOUT, MemberConnections
 from ...observed.member.links import LinkProbe, PeerContext, stored_contexts
@@ -192,7 +191,7 @@ class Observer:
 
     def address_faults(
         self, state: ClusterState, certificates: Mapping[str, NodeCertificates]
-    ) -> list[AddressFault]:
+    ) -> list[Finding]:
         """Find former addresses in an attached cluster's settings. `diagnosis/new_address.py` covers our own hosts."""
         return []
 

@@ -74,7 +74,7 @@ def _former_addresses(session: Session, nodes: Mapping[str, NodeCertificates]) -
     if not any(file.missing_addresses for on_node in nodes.values() for file in on_node.attached_files):
         return ()
     faults = session.observer.address_faults(session.observe(), certificates={})
-    return tuple(f"to fix after the certificates below: {fault.finding}" for fault in faults)
+    return tuple(f"to fix after the certificates below: {fault}" for fault in faults)
 
 
 def _read_register(session: Session, generation: Generation | None) -> tuple[tuple[Issued, ...], str]:

@@ -8,8 +8,8 @@ from ...engine.session.session import Session
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.connectivity import client_check
 from ...observed.connectivity.setup import Url, public, urls_in
-from ...observed.host.addresses import AddressFault
 from ...observed.state import ClusterState
+from ...values.finding import Finding
 
 WorkingUrls = set[tuple[str, Url]]
 """Pairs of a node and a URL to which a client can connect."""
@@ -37,7 +37,7 @@ def doubts_client_urls(state: ClusterState, working: WorkingUrls) -> bool:
 
 def address_faults(
     session: Session, state: ClusterState, certificates: Mapping[str, NodeCertificates]
-) -> list[AddressFault]:
+) -> list[Finding]:
     """List where an attached cluster still uses former addresses, except during an unfinished restore.
 
     During a restore the hosts may have different data, and the advice would start members.

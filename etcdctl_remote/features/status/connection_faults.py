@@ -17,20 +17,14 @@ from ...observed.certificates.handshake_failures import certificate_causes, unce
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.report_model import Survey
 from ...observed.diagnosis.split import describe_split
-from ...observed.host.addresses import AddressFault
 from ...observed.state import ClusterState
 from ...values.basis import Basis
-from ...values.finding import Finding, Layer, Trait, anywhere, consequences
+from ...values.finding import Finding, Trait, anywhere
 from .client_urls import WorkingUrls, address_faults, doubts_client_urls
 from .fault_tolerance import broken_links
 from .report import Links
 from .status_advice import about_certificates
 
-_AT_FORMER_ADDRESS = (
-    "unhealthy", "no-peer-link", "client-url-fails", "client-port-closed", "wrong-certificate", "new-address",
-    "first-identity", "not-in-inventory",
-)  # fmt: skip
-"""The codes of what fails while a member uses an address that its host has lost. Wrong data is never among them."""
 _REJECTIONS = anywhere("client-rejected")
 """Beside a fault of its own, a member may have rejected another member, or our test."""
 
@@ -52,7 +46,7 @@ def connection_faults(
         findings = list(_wrong_certificates(survey, state))
         left_out.update(finding.node for finding in findings)
     else:
-        findings = list(map(_about_former_address, address_faults(session, state, on_disk)))
+        findings = address_faults(session, state, on_disk)
     links: Links = {}
     if (revision_fell or _is_in_doubt(state, working)) and not describe_split(
         state
@@ -76,13 +70,3 @@ def _wrong_certificates(survey: Survey, state: ClusterState) -> Iterator[Finding
     for name, finding in (wrong | certificate_causes(survey)).items():
         placed = replace(finding, nodes=(name,), basis=Basis.CERTAIN, traits=Trait.BLOCKS_CLIENTS)
         yield about_certificates(survey.cluster, state, placed)
-
-
-def _about_former_address(fault: AddressFault) -> Finding:
-    return replace(
-        fault.finding,
-        basis=Basis.CERTAIN,
-        layer=Layer.IDENTITY,
-        explains=consequences(fault.finding.nodes, *_AT_FORMER_ADDRESS) | anywhere("no-cause-found"),
-        traits=Trait.BLOCKS_CLIENTS if fault.failing_url else Trait.NONE,
-    )

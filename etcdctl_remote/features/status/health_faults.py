@@ -10,10 +10,9 @@ from ...engine.session.session import Session
 from ...local.background import start_in_background
 from ...observed.connectivity.setup import Port
 from ...observed.diagnosis.split import describe_split, serves_alone
-from ...observed.host.addresses import AddressFault
 from ...observed.state import ClusterState
 from ...values.codes import Coded
-from ...values.finding import Trait
+from ...values.finding import Finding, Trait
 from ..backups.newer_records import newer_records
 from ..compare.revisions import observed_gap
 from .client_urls import address_faults, doubts_client_urls, try_client_urls
@@ -41,7 +40,7 @@ def find_faults(session: Session) -> HealthFaults:
     moves = address_faults(session, state, session.observer.certificates()) if trying_urls else []
     faults = dict(_at_former_addresses(session, moves))
     if trying_urls and doubts_client_urls(state, trying_urls.result()):
-        faults |= _closed_to_clients(session, state, [move.finding.node for move in moves])
+        faults |= _closed_to_clients(session, state, [move.node for move in moves])
     no_writes = write_faults(session, state)  # members that serve reads, but take no writes
     gap = comparing.result()  # set if the members stay at different revisions
     faults |= dict.fromkeys(gap.minority, gap.finding.sentence) if gap else {}
@@ -54,20 +53,20 @@ def find_faults(session: Session) -> HealthFaults:
     for name, host in state.hosts.items():
         if serves_alone(host):
             faults[name] = Coded("serves-alone", f"{host.endpoint_error}: see `status`")
-    urls = {move.finding.node: url for move in moves if (url := move.failing_url or move.present_url)}
+    urls = {move.node: move.topic for move in moves if move.topic}
     return HealthFaults(urls, str(describe_split(state) or ""), faults)
 
 
-def _at_former_addresses(session: Session, moves: Iterable[AddressFault]) -> Iterator[tuple[str, Coded]]:
+def _at_former_addresses(session: Session, moves: Iterable[Finding]) -> Iterator[tuple[str, Coded]]:
     """Fail each member whose clients use its host's former address, and warn of other uses of that address.
 
     We ask a member on its loopback address, and do not check its certificate's names. So we succeed where clients fail.
     """
     for move in moves:
-        if move.failing_url:
-            yield move.finding.node, move.finding.sentence
+        if move.has(Trait.BLOCKS_CLIENTS):
+            yield move.node, move.sentence
         else:
-            session.ui.warn(move.finding.sentence)
+            session.ui.warn(move.sentence)
 
 
 def _closed_to_clients(session: Session, state: ClusterState, left_out: Collection[str]) -> dict[str, Coded]:

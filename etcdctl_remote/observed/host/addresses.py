@@ -14,23 +14,11 @@ from ipaddress import IPv4Interface, IPv6Interface, ip_address, ip_interface
 from urllib.parse import urlsplit
 
 from ...values import untrusted
-from ...values.finding import Finding
 
 CLIENT_URLS = "advertise-client-urls"
 PEER_URLS = "initial-advertise-peer-urls"
 _LISTENERS = ("listen-client-urls", "listen-client-http-urls", "listen-peer-urls", "listen-metrics-urls")
 _SETTINGS = (*_LISTENERS, CLIENT_URLS, PEER_URLS, "initial-cluster")
-
-
-@dataclass(frozen=True)
-class AddressFault:
-    """A setting, certificate, member list entry or inventory entry that still has a host's former address."""
-
-    finding: Finding
-    failing_url: str = ""
-    """The URL at which clients fail because of this fault; empty if they do not."""
-    present_url: str = ""
-    """The member's client URL at its new address. Only set if the inventory still has the former address."""
 
 
 @dataclass(frozen=True)

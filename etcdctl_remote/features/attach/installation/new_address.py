@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from ....desired.inventory.model import ClusterSpec
 from ....engine.installation.discovery.found import FoundEtcd
@@ -14,16 +14,23 @@ from ....observed.certificates.report_model import restated
 from ....observed.connectivity.attempt import Destination, try_port
 from ....observed.connectivity.wire import LINK_SECONDS
 from ....observed.diagnosis.start_sources import SourceKind, StartSource, launch
-from ....observed.host.addresses import CLIENT_URLS, PEER_URLS, AddressFault, addresses_in
+from ....observed.host.addresses import CLIENT_URLS, PEER_URLS, addresses_in
 from ....observed.host.owners_files import ROOT, read_files
 from ....observed.member.member_state import Member
 from ....observed.state import ClusterState
 from ....remote.host import Host
 from ....remote.runners import KUBEADM_ETCD, Runner, StaticPod, Unit
-from ....values.finding import Finding
+from ....values.basis import Basis
+from ....values.finding import Finding, Layer, Trait, anywhere, consequences
 from ....values.fix import Fix, by_hand, on_host, run, see, steps, when
 from .connections import AttachedConnections
 from .member_update import update_command
+
+_CONSEQUENCES = (
+    "unhealthy", "no-peer-link", "client-url-fails", "client-port-closed", "wrong-certificate", "new-address",
+    "first-identity", "not-in-inventory",
+)  # fmt: skip
+"""The codes of what fails while a member uses an address that its host has lost. Wrong data is never among them."""
 
 
 @dataclass(frozen=True)
@@ -36,8 +43,11 @@ class AddressCheck:
     hosts: Mapping[str, Host]
     connections: AttachedConnections
 
-    def faults(self, host: Host) -> list[AddressFault]:
-        """List a host's faults in the order of repair. Wrong settings are reported alone: the other checks rely on them."""
+    def faults(self, host: Host) -> list[Finding]:
+        """List a host's faults in the order of repair. Wrong settings are reported alone: the other checks rely on them.
+
+        A fault's topic is the member's URL for clients, where that may be another than the inventory's.
+        """
         etcd = self.connections.members[host.name].etcd
         former = self._former_addresses(host, etcd)
         still_set = former & etcd.addresses.in_settings(CLIENT_URLS, PEER_URLS)
@@ -68,19 +78,16 @@ class AddressCheck:
         source = next((other for other in self.hosts.values() if other is not host), host)
         return {address for address in doubtful if _is_silent(source, address, self.cluster.ports.peer)}
 
-    def _in_certificates(self, name: str, etcd: FoundEtcd) -> Iterator[AddressFault]:
+    def _in_certificates(self, name: str, etcd: FoundEtcd) -> Iterator[Finding]:
         files = self.certificates[name].attached_files if name in self.certificates else ()
         by_path = {file.path: file for file in files if file.missing_addresses}  # two roles may share a file
         for file in by_path.values():
-            finding = restated(wrong_names(name, file), file.path, other_code="wrong-certificate").of(
-                name, ": "
-            )
-            for_clients = file.path == etcd.flags.get("cert-file")
-            yield AddressFault(
-                finding, failing_url=_client_url(etcd, file.missing_addresses) if for_clients else ""
-            )
+            finding = restated(wrong_names(name, file), file.path, other_code="wrong-certificate")
+            is_served = file.path == etcd.flags.get("cert-file")
+            blocks_clients = is_served and bool(_client_url(etcd, file.missing_addresses))
+            yield _with_consequences(finding.of(name, ": "), blocks_clients=blocks_clients)
 
-    def _in_member_list(self, name: str, etcd: FoundEtcd, former: set[str]) -> Iterator[AddressFault]:
+    def _in_member_list(self, name: str, etcd: FoundEtcd, former: set[str]) -> Iterator[Finding]:
         member = self._listed_member(name)
         new_urls = etcd.addresses.urls(PEER_URLS)
         if not (member and new_urls and former & addresses_in(member.peer_urls)):
@@ -88,7 +95,7 @@ class AddressCheck:
         problem = f"the member list still has its peer URL {','.join(member.peer_urls)}, where no other member can reach it"
         details = (f"etcd reads {PEER_URLS} only at its first start",)
         finding = Finding("new-address", problem, self._advise_update(name, member, new_urls), details)
-        yield AddressFault(finding.of(name, ": "))
+        yield _with_consequences(finding.of(name, ": "))
 
     def _advise_update(self, name: str, member: Member, urls: list[str]) -> Fix:
         if member.learner:  # an update would make it a voter, in older versions
@@ -100,13 +107,21 @@ class AddressCheck:
         via = name if name in self.state.serving else min(self.state.serving)
         return on_host(via, update_command(self.hosts[via], self.connections, member.id, urls))
 
-    def _in_inventory(self, name: str, etcd: FoundEtcd, former: set[str]) -> Iterator[AddressFault]:
+    def _in_inventory(self, name: str, etcd: FoundEtcd, former: set[str]) -> Iterator[Finding]:
         old = self.cluster.node(name).advertised
         if old in former:
             new = min(etcd.addresses.in_settings(PEER_URLS), default="its new address")
             problem = f"{self.cluster.source.name} still has its former address {old}"
-            finding = Finding("new-address", problem, by_hand(f"replace it with {new}")).of(name, ": ")
-            yield AddressFault(finding, present_url=_client_url(etcd, [new]))
+            finding = Finding(
+                "new-address", problem, by_hand(f"replace it with {new}"), topic=_client_url(etcd, [new])
+            )
+            yield _with_consequences(finding.of(name, ": "))
+
+
+def _with_consequences(finding: Finding, *, blocks_clients: bool = False) -> Finding:
+    explains = consequences(finding.nodes, *_CONSEQUENCES) | anywhere("no-cause-found")
+    traits = Trait.BLOCKS_CLIENTS if blocks_clients else Trait.NONE
+    return replace(finding, basis=Basis.CERTAIN, layer=Layer.IDENTITY, explains=explains, traits=traits)
 
 
 def _is_silent(source: Host, address: str, port: int) -> bool:
@@ -119,7 +134,7 @@ def _client_url(etcd: FoundEtcd, addresses: Collection[str]) -> str:
     return next((url for url in urls if addresses_in([url]).intersection(addresses)), "")
 
 
-def _fault_in_settings(host: Host, etcd: FoundEtcd, old: str) -> AddressFault:
+def _fault_in_settings(host: Host, etcd: FoundEtcd, old: str) -> Finding:
     files = _files_of_settings(host, etcd)
     by_file: dict[str, list[str]] = {}
     for flag in etcd.addresses.settings_with(old):
@@ -131,8 +146,9 @@ def _fault_in_settings(host: Host, etcd: FoundEtcd, old: str) -> AddressFault:
         by_hand("give the host that address back").or_else(correction),
         when("afterwards", see("status").which("checks the certificates and the stored peer URL")),
     )
-    finding = Finding("new-address", f"does not have the address {old}, but etcd is set to it: {places}", fix)
-    return AddressFault(finding.of(host.name), failing_url=_client_url(etcd, [old]))
+    problem = f"does not have the address {old}, but etcd is set to it: {places}"
+    finding = Finding("new-address", problem, fix, topic=_client_url(etcd, [old]))
+    return _with_consequences(finding.of(host.name), blocks_clients=bool(finding.topic))
 
 
 def _files_of_settings(host: Host, etcd: FoundEtcd) -> dict[str, str]:

@@ -29,7 +29,6 @@ from ....observed.diagnosis.first_identity import started_alone
 from ....observed.diagnosis.split import without_split
 from ....observed.diagnosis.start_obstacles import STARTUP_SECONDS
 from ....observed.diagnosis.unit_process import stray_process, unheard_start
-from ....observed.host.addresses import AddressFault
 from ....observed.host.answer import parse
 from ....observed.host.file_state import Marker
 from ....observed.host.unit_state import UnitConfig, WrongDataDir
@@ -153,7 +152,7 @@ class AttachedObserver(Observer):
 
     def address_faults(
         self, state: ClusterState, certificates: Mapping[str, NodeCertificates]
-    ) -> list[AddressFault]:
+    ) -> list[Finding]:
         hosts = {name: self.fleet.hosts[name] for name in state.hosts}
         check = AddressCheck(self.cluster, state, certificates, hosts, self.connections)
         by_host, _ = self.fleet.ask(hosts, check.faults, "compare addresses")

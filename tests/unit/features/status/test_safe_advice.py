@@ -5,10 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdctl_remote.engine.rollout.pending_change import put_aside_by_change
-from etcdctl_remote.features.status.connection_faults import _about_former_address
+from etcdctl_remote.features.attach.installation.new_address import _with_consequences
 from etcdctl_remote.features.status.report import status
 from etcdctl_remote.features.status.selection import select
-from etcdctl_remote.observed.host.addresses import AddressFault
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.values.finding import Finding, Layer
 from etcdctl_remote.values.fix import run
@@ -29,7 +28,7 @@ def test_an_expired_certificate_does_not_hide_an_outage_of_stopped_members():
 
 
 def test_a_former_address_does_not_hide_the_wrong_data_of_its_member():
-    moved = _about_former_address(AddressFault(Finding("new-address", "has another address").of("n3")))
+    moved = _with_consequences(Finding("new-address", "has another address").of("n3"))
     down = Finding("unhealthy", "is down").of("n3")
     wrong_data = Finding("wrong-data", "has the data of n1").of("n3")
     assert select([moved, down, wrong_data]) == (moved, wrong_data)
