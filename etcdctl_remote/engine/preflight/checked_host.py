@@ -6,9 +6,9 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
-from ...errors import Problem
 from ...observed.host.findings import CheckResult, Grade
 from ...pki.generation import Generation
+from ...values.fix import Fix, steps
 from .facts import Facts
 
 MIB = 1 << 20
@@ -40,16 +40,8 @@ class CheckedHost:
         formed = self.generation.formed  # the store's record of the cluster; None if never seen running
         return formed is not None and self.facts.wal_cluster_id == formed.cluster_id
 
-    def finding(self, check: str, result: Grade, message: str) -> CheckResult:
-        return CheckResult(self.node.name, check, result, message)
+    def finding(self, check: str, result: Grade, seen: str, fix: Fix | str = "") -> CheckResult:
+        return CheckResult(self.node.name, check, result, seen, steps(fix))
 
 
 Check = Callable[[CheckedHost], Iterable[CheckResult]]
-
-
-def as_finding(node: str, check: str, answer: CheckResult | Exception) -> CheckResult:
-    """Return the finding of a check that ran on a host. An exception counts as a failure of that check."""
-    if isinstance(answer, CheckResult):
-        return answer
-    message = answer.message if isinstance(answer, Problem) else str(answer)
-    return CheckResult(node, check, Grade.FAIL, message)

@@ -6,13 +6,15 @@ import threading
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
+from typing import TypeVar
 
 from ...desired.inventory.model import ClusterSpec
-from ...errors import CommandFailed, Problem, Refused, SudoFailed, mark_unchanged, message_without_host
+from ...errors import CommandFailed, Problem, Refused, SudoFailed, mark_unchanged
 from ...observed.connectivity import firewall
 from ...observed.connectivity.connections import Trial, among
-from ...observed.host.findings import CheckResult, Grade
+from ...observed.host.findings import CheckResult, Grade, failed_check
 from ...pki.generation import Generation
 from ...remote.fleet import HOSTS, Fleet
 from ...remote.host import Host
@@ -27,8 +29,9 @@ from .network_checks import network_findings
 from .network_probe import probe
 from .release import check_archives, check_offers
 from .storage import room_to_join
-from .unit import lint
+from .unit import can_lint, lint
 
+T = TypeVar("T")
 Sent = Callable[[int], None]  # tells the progress display that this many more items are finished
 
 
@@ -67,22 +70,27 @@ def run(
 
     A host that fails to answer is a finding.
     """
-    with scope.part("inspect the hosts", len(fleet.hosts)) as sent:
-        facts, findings = _gather_facts(cluster, fleet, sent)
+
+    def inspect(host: Host) -> Facts:
+        return ask_for_facts(cluster, cluster.node(host.name), host)
+
+    def lint_unit(host: Host) -> CheckResult:
+        return lint(cluster, generation, host, facts[host.name])
+
+    facts, findings = _on_each(fleet, fleet.hosts, scope, "inspect the hosts", inspect)
     findings += check_hosts(cluster, generation, facts)
     findings += names(cluster, facts)
     for name in scope.joining.keys() & facts.keys():
         findings += room_to_join(cluster, facts[name], scope.joining[name])
-    to_lint = {name: host for name, host in facts.items() if name in scope.units}
+    to_lint = [name for name in facts if name in scope.units and can_lint(facts[name])]
     if to_lint and not scope.skips("whether systemd accepts the new unit"):
-        with scope.part("verify the systemd unit", len(to_lint)) as sent:
-            findings += lint(cluster, generation, fleet, to_lint, progress_counter(sent))
+        results, failures = _on_each(fleet, to_lint, scope, "verify the systemd unit", lint_unit)
+        findings += (*results.values(), *failures)
     if scope.network and facts and not _lacks_cluster_ca(cluster, generation, facts.values()):
         findings += _check_network(cluster, generation, fleet, facts, scope)
     if scope.disk:
-        answering = {name: host for name, host in fleet.hosts.items() if name in facts}
-        with scope.part("measure the disks", len(answering)) as sent:
-            findings += measure(cluster, replace(fleet, hosts=answering), progress_counter(sent))
+        results, failures = _on_each(fleet, facts, scope, "measure the disks", partial(measure, cluster))
+        findings += (*results.values(), *failures)
     if scope.cache and cluster.release.from_distribution:
         findings += check_offers(cluster, fleet, facts)
     elif scope.cache:
@@ -99,7 +107,7 @@ def _check_network(
         name: replace(host_facts, etcd_on_other_ports=scope.moving) for name, host_facts in facts.items()
     }
     with scope.part("test the connections between the hosts", len(list(among(cluster, facts)))) as sent:
-        probed = probe(cluster, generation, fleet, facts, progress_counter(sent), scope.skips)
+        probed = probe(cluster, generation, fleet, facts, _progress_counter(sent), scope.skips)
     facts = _with_firewalls(fleet, facts, probed.trials)
     return [*network_findings(cluster, generation, facts, probed), *latency(cluster, probed.trips)]
 
@@ -107,11 +115,6 @@ def _check_network(
 def _lacks_cluster_ca(cluster: ClusterSpec, generation: Generation, facts: Iterable[Facts]) -> bool:
     """Whether hosts are members, but our CAs are new because the store was empty. Members would then reject the probe."""
     return generation.new_authorities and any(host_facts.marker == cluster.name for host_facts in facts)
-
-
-def failed_checks(findings: Iterable[CheckResult]) -> tuple[CheckResult, ...]:
-    """Return the failures. Each makes a deploy pointless or unsafe."""
-    return tuple(finding for finding in findings if finding.result is Grade.FAIL)
 
 
 def refuse_failing(
@@ -130,8 +133,9 @@ def refuse_failing(
     findings = run(cluster, generation, fleet, scope)
     failures = [
         finding
-        for finding in failed_checks(findings)
-        if finding.check not in scope.ignored.get(finding.node, ())
+        for finding in findings
+        if finding.result is Grade.FAIL
+        and finding.check not in scope.ignored.get(finding.node, ())
         and not _is_ignored(finding, cleared, leaving)
     ]
     if failures:
@@ -168,7 +172,7 @@ def _with_firewalls(fleet: Fleet, facts: Mapping[str, Facts], trials: Iterable[T
     }
 
 
-def progress_counter(sent: Sent) -> Callable[[], None]:
+def _progress_counter(sent: Sent) -> Callable[[], None]:
     """Return a thread-safe callback that reports one finished item."""
     lock = threading.Lock()
 
@@ -179,22 +183,22 @@ def progress_counter(sent: Sent) -> Callable[[], None]:
     return count_one
 
 
-def _gather_facts(
-    cluster: ClusterSpec, fleet: Fleet, sent: Sent
-) -> tuple[dict[str, Facts], list[CheckResult]]:
-    """Collect every host's facts. A host that denies root or does not respond becomes a finding."""
-    count_host = progress_counter(sent)
+def _on_each(
+    fleet: Fleet, names: Collection[str], scope: Scope, title: str, work: Callable[[Host], T]
+) -> tuple[dict[str, T], list[CheckResult]]:
+    """Do a slow part on these hosts at once. Return the result of each host, and a failure for those that gave none."""
+    with scope.part(title, len(names)) as sent:
+        count_host = _progress_counter(sent)
 
-    def ask(host: Host) -> Facts:
-        try:
-            return ask_for_facts(cluster, cluster.node(host.name), host)
-        finally:
-            count_host()
+        def counted(host: Host) -> T:
+            try:
+                return work(host)
+            finally:
+                count_host()
 
-    answers = fleet.spread(fleet.hosts, ask, HOSTS)  # in parallel; by host, the result or the exception
-    facts = {name: answer for name, answer in answers.items() if isinstance(answer, Facts)}
-    failures = [_failure(name, answer) for name, answer in answers.items() if isinstance(answer, Exception)]
-    return facts, failures
+        answers = fleet.spread({name: fleet.hosts[name] for name in names}, counted, HOSTS)
+    results = {name: answer for name, answer in answers.items() if not isinstance(answer, Exception)}
+    return results, [_failure(name, error) for name, error in answers.items() if isinstance(error, Exception)]
 
 
 def _failure(node: str, error: Exception) -> CheckResult:
@@ -202,10 +206,5 @@ def _failure(node: str, error: Exception) -> CheckResult:
         text = str(error) if isinstance(error, ValueError) else f"{type(error).__name__}: {error}"
         return CheckResult(node, "facts", Grade.FAIL, text)
     if isinstance(error, CommandFailed):
-        check = "facts"
-    elif isinstance(error, SudoFailed):
-        check = "sudo"
-    else:
-        check = "ssh"
-    fix = f" → {error.hint}" if error.hint else ""
-    return CheckResult(node, check, Grade.FAIL, message_without_host(node, error) + fix)
+        return failed_check(node, "facts", error)
+    return failed_check(node, "sudo" if isinstance(error, SudoFailed) else "ssh", error)

@@ -13,7 +13,6 @@ from ...desired.layout import Layout
 from ...observed.connectivity.firewall import Rules
 from ...observed.connectivity.sockets import Socket, as_address, parse
 from ...observed.host.answer import basics
-from ...observed.host.file_state import PathState
 from ...observed.host.unit_state import UnitState
 from ...observed.state import Data
 from ...remote.host import Host
@@ -57,23 +56,6 @@ class DataDirOverride:
 
 
 @dataclass(frozen=True)
-class OccupiedDirectory:
-    """A directory that we would use, and that holds files that are not ours."""
-
-    path: str
-    rights: str
-    """Mode, owner and group, as `0755 root:root`."""
-    names: tuple[str, ...]
-    """The names of the first four such files."""
-
-    @property
-    def state(self) -> PathState:
-        mode, _, whose = self.rights.partition(" ")
-        owner, _, group = whose.partition(":")
-        return PathState("directory", int(mode, 8), owner, group, foreign_entries=self.names)
-
-
-@dataclass(frozen=True)
 class Facts:
     """The facts of one host. An empty value or None means that the fact was not found."""
 
@@ -105,8 +87,6 @@ class Facts:
     """Whether the wanted release is unpacked there already."""
     foreign: tuple[str, ...] = ()
     """Files that we did not install, at paths that we would use: the unit and the binaries."""
-    occupied: tuple[OccupiedDirectory, ...] = ()
-    """The directory `paths.config` and its subfolder `pki`, if they hold other programs' files and no link of ours."""
     token: str | None = None  # the `initial-cluster-token` in the unit
     data_dir_overrides: tuple[DataDirOverride, ...] = ()
     marker: str | None = None
@@ -272,7 +252,6 @@ def _with_installation(facts: Facts, cluster: ClusterSpec, by_section: Sections)
         last_pid=_number(_first_line(by_section, "last") or "") or 0,
         uses_libraries=bool(by_section["libraries"]),
         foreign=tuple(by_section["foreign"]),
-        occupied=tuple(_occupied_directory(line) for line in by_section["config"]),
         token=_first_line(by_section, "token"),
         data_dir_overrides=_data_dir_overrides(by_section["sent"]),  # units that send etcd elsewhere
         misowned=tuple(by_section["owners"]),
@@ -350,13 +329,6 @@ def _socket_owners(lines: list[str]) -> dict[int, Process]:
         owner = Process(untrusted.digits(pid), " ".join(name) or "?")
         by_inode.setdefault(untrusted.digits(inode.strip("[]")), owner)
     return by_inode
-
-
-def _occupied_directory(line: str) -> OccupiedDirectory:
-    """Read `0755 root:root /etc/ssl//certs/private/`: mode, owner, the directory, and after `//` the names in it."""
-    mode, owner, rest = line.split(" ", 2)
-    path, _, names = rest.partition("//")
-    return OccupiedDirectory(path, f"{mode} {owner}", tuple(name for name in names.split("/") if name))
 
 
 def _file_systems(cluster: ClusterSpec, by_section: Sections) -> dict[str, FileSystem]:

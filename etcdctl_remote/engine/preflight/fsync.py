@@ -8,15 +8,14 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 from ... import scripts
 from ...desired.inventory.model import ClusterSpec
 from ...errors import CommandFailed, TimedOut
 from ...observed.host.findings import CheckResult, Grade
-from ...remote.fleet import HOSTS, Fleet
 from ...remote.host import Command, Host
-from .checked_host import as_finding
+from ...values.fix import by_hand
 
 WRITES = 100
 SIZE = 2300
@@ -39,22 +38,13 @@ def read(output: str) -> list[float]:
     return sorted(float(seconds) * 1000 for seconds in took)
 
 
-def measure(
-    cluster: ClusterSpec, fleet: Fleet, on_done: Callable[[], None] = lambda: None
-) -> list[CheckResult]:
-    """Measure the WAL's disk on every node, one finding each; `on_done` is called after each."""
+def measure(cluster: ClusterSpec, host: Host) -> CheckResult:
+    """Measure the disk of the write-ahead log."""
     path = cluster.paths.wal or cluster.paths.data
-
-    def measure_host(host: Host) -> CheckResult:
-        try:
-            return speed_finding(host.name, path, read(host.run(command(path)).text))
-        except (CommandFailed, TimedOut) as problem:
-            return CheckResult(host.name, "fsync", Grade.WARN, f"cannot be measured: {problem.message}")
-        finally:
-            on_done()
-
-    answers = fleet.spread(fleet.hosts, measure_host, HOSTS)
-    return [as_finding(name, "fsync", answer) for name, answer in answers.items()]
+    try:
+        return speed_finding(host.name, path, read(host.run(command(path)).text))
+    except (CommandFailed, TimedOut) as problem:
+        return CheckResult(host.name, "fsync", Grade.WARN, f"cannot be measured: {problem.message}")
 
 
 def speed_finding(node: str, path: str, write_times: Sequence[float]) -> CheckResult:
@@ -66,7 +56,8 @@ def speed_finding(node: str, path: str, write_times: Sequence[float]) -> CheckRe
     nearest_rank = math.ceil(0.99 * len(write_times))
     percentile = sorted(write_times)[nearest_rank - 1]
     measured = f"99 % of {len(write_times)} fdatasync writes at {path} took at most {percentile:.3g} ms"
+    goal = f"etcd recommends at most {GOAL_MS:g} ms"
     if percentile <= GOAL_MS:
-        return CheckResult(node, "fsync", Grade.PASS, f"{measured} (etcd recommends at most {GOAL_MS:g} ms)")
-    advice = f"etcd recommends at most {GOAL_MS:g} ms: put {path} on a dedicated SSD (`paths.wal` can be another disk)"
-    return CheckResult(node, "fsync", Grade.WARN, f"{measured}; {advice}")
+        return CheckResult(node, "fsync", Grade.PASS, f"{measured} ({goal})")
+    fix = by_hand(f"put {path} on a dedicated SSD (`paths.wal` can be another disk)")
+    return CheckResult(node, "fsync", Grade.WARN, f"{measured}; {goal}", fix)

@@ -1,4 +1,4 @@
-"""Judge the facts of one host for a deploy. Pure. Each message gives the observed value or the fix."""
+"""Judge the facts of one host for a deploy. Pure."""
 
 from __future__ import annotations
 
@@ -15,12 +15,13 @@ from ...observed.host.findings import CheckResult, Grade
 from ...observed.host.foreign import LEAVE_UNTOUCHED
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
+from ...values.fix import Fix, by_hand, on_host, run, see, steps, when
 from ...values.quantities import size
 from .checked_host import GIB, MIB, Check, CheckedHost
 from .facts import Facts, Process
 from .facts_command import ports
 from .needrestart import EXEMPT_ETCD
-from .storage import access, config, data, disk, mounts, sandbox_findings
+from .storage import access, data, disk, mounts, sandbox_findings
 
 OLDEST_SYSTEMD = 239
 """The oldest supported systemd, as in RHEL 8. It ignores unit options that it does not know: see `preflight.unit`."""
@@ -70,26 +71,23 @@ def login(host: CheckedHost) -> Iterator[CheckResult]:
         yield host.finding("sudo", Grade.PASS, how)
     else:
         fix = "let the login user become root with sudo, or set `ssh: {user: root}`"
-        yield host.finding("sudo", Grade.FAIL, f"commands run as uid {host.facts.uid}, not as root: {fix}")
+        yield host.finding("sudo", Grade.FAIL, f"commands run as uid {host.facts.uid}, not as root", fix)
 
 
 def sudo_recording(host: CheckedHost) -> Iterator[CheckResult]:
     """Report what sudo would record in its log, where others may read it."""
     if sudo_log := host.facts.recorded:
-        yield host.finding(
-            RECORDED, Grade.FAIL if sudo_log.records_input else Grade.WARN, f"{sudo_log} → {sudo_log.fix}"
-        )
+        grade = Grade.FAIL if sudo_log.records_input else Grade.WARN
+        yield host.finding(RECORDED, grade, str(sudo_log), sudo_log.fix)
 
 
 def certificates(host: CheckedHost) -> Iterator[CheckResult]:
     """Fail if the host is a member but the certificate store is empty: its certificates cannot be checked."""
     if host.generation.new_authorities and host.facts.marker == host.cluster.name:
-        folder = f"certs/{host.cluster.name}"
-        text = (
-            f"this host is a member, but there is no {folder} next to the inventory: put back the folder that the cluster "
-            "was deployed with. If you have no copy, run `certs.restore --from-hosts`"
-        )
-        yield host.finding("certificates", Grade.FAIL, text)
+        text = f"this host is a member, but there is no certs/{host.cluster.name} next to the inventory"
+        without_copy = when("if you have no copy", run("certs.restore", from_hosts=True))
+        fix = steps("put back the folder that the cluster was deployed with", without_copy)
+        yield host.finding("certificates", Grade.FAIL, text, fix)
 
 
 def system(host: CheckedHost) -> Iterator[CheckResult]:
@@ -103,25 +101,22 @@ def system(host: CheckedHost) -> Iterator[CheckResult]:
 
 
 def init(host: CheckedHost) -> Iterator[CheckResult]:
-    facts = host.facts
-    if facts.init != "systemd":
-        text = (
-            f"process 1 is {facts.init or 'unknown'}, not systemd: etcdctl-remote needs systemd to run etcd"
-        )
+    name = host.facts.init or "unknown"
+    version = host.facts.systemd or 0
+    if name != "systemd":
+        text = f"process 1 is {name}, not systemd: etcdctl-remote needs systemd to run etcd"
         yield host.finding("systemd", Grade.FAIL, text)
-        return
-    version = facts.systemd or 0
-    if version < OLDEST_SYSTEMD:
+    elif version < OLDEST_SYSTEMD:
         text = f"systemd {version} is too old: {OLDEST_SYSTEMD} (RHEL 8, Debian 10) or newer is required"
         yield host.finding("systemd", Grade.FAIL, text)
-        return
-    yield host.finding("systemd", Grade.PASS, f"systemd {version}")
+    else:
+        yield host.finding("systemd", Grade.PASS, f"systemd {version}")
 
 
 def commands(host: CheckedHost) -> Iterator[CheckResult]:
     if missing := host.facts.missing_commands:
-        text = f"missing: {', '.join(missing)}; install the packages that provide them"
-        yield host.finding("commands", Grade.FAIL, text)
+        fix = "install the packages that provide them"
+        yield host.finding("commands", Grade.FAIL, f"missing: {', '.join(missing)}", fix)
     else:
         yield host.finding("commands", Grade.PASS, "all required commands are installed")
 
@@ -134,17 +129,13 @@ def clock(host: CheckedHost) -> Iterator[CheckResult]:
         leaf = host.generation.leaf(host.node.name, kind)
         if not leaf.not_before <= now < leaf.not_after:
             span = f"{leaf.not_before:%Y-%m-%d %H:%M} to {leaf.not_after:%Y-%m-%d %H:%M}"
-            fix = _laptop_clock_advice(host) or fix
-            text = (
-                f"the host's time is {now:%Y-%m-%d %H:%M:%S} UTC, but the {kind.value} certificate is valid "
-                f"from {span}: {fix}"
-            )
-            yield host.finding("clock", Grade.FAIL, text)
+            text = f"the host's time is {now:%Y-%m-%d %H:%M:%S} UTC, but the {kind.value} certificate is valid from {span}"
+            yield host.finding("clock", Grade.FAIL, text, _laptop_clock_advice(host) or fix)
             return
     distance = abs(host.offset)
     skew = f"{distance:.1f} s {'ahead of' if host.offset > 0 else 'behind'} the median of the nodes"
     if distance > SKEW_WARN + host.facts.clock_uncertainty:
-        yield host.finding("clock", Grade.FAIL if distance > SKEW_FAIL else Grade.WARN, f"{skew}: {fix}")
+        yield host.finding("clock", Grade.FAIL if distance > SKEW_FAIL else Grade.WARN, skew, fix)
     else:
         yield host.finding("clock", Grade.PASS, "in sync with the other nodes" if distance < 0.1 else skew)
 
@@ -176,12 +167,13 @@ def address(host: CheckedHost) -> Iterator[CheckResult]:
         yield host.finding("address", Grade.PASS, f"{bind}{on_interface}{advertised_as}")
     else:
         present = ", ".join(f"{name} {cidr}" for name, ip, cidr in interfaces if ip and not ip.is_loopback)
-        name = host.node.name
-        address = host.node.bind_address
-        text = f"{address} is not an address of this host, which has {present or 'none'}: fix nodes.{name}.address"
-        if not host.node.advertise:
-            text += f". If {host.node.bind_address} reaches the host through NAT, put it in nodes.{name}.advertise"
-        yield host.finding("address", Grade.FAIL, text)
+        key = f"nodes.{host.node.name}"
+        text = f"{host.node.bind_address} is not an address of this host, which has {present or 'none'}"
+        behind_nat = when(
+            f"if {host.node.bind_address} reaches the host through NAT", f"put it in {key}.advertise"
+        )
+        fix = steps(f"fix {key}.address", "" if host.node.advertise else behind_nat)
+        yield host.finding("address", Grade.FAIL, text, fix)
 
 
 def listeners(host: CheckedHost) -> Iterator[CheckResult]:
@@ -194,9 +186,8 @@ def listeners(host: CheckedHost) -> Iterator[CheckResult]:
             taken = True
             address = socket.local.address
             where = "all addresses" if address.is_unspecified else f"{address}"
-            fix = _port_in_use_advice(host, kind, owner)
-            text = f"port {port} ({kind}) is in use by {owner.name} (pid {owner.pid}) on {where}: {fix}"
-            yield host.finding("ports", Grade.FAIL, text)
+            text = f"port {port} ({kind}) is in use by {owner.name} (pid {owner.pid}) on {where}"
+            yield host.finding("ports", Grade.FAIL, text, _port_in_use_advice(host, kind, owner))
     if not taken:
         in_use = [str(port) for port in ports(host.cluster).values() if facts.sockets_on(port)]
         free = [str(port) for port in ports(host.cluster).values() if not facts.sockets_on(port)]
@@ -205,51 +196,52 @@ def listeners(host: CheckedHost) -> Iterator[CheckResult]:
         yield host.finding("ports", Grade.PASS, "; ".join(parts))
 
 
-def _port_in_use_advice(host: CheckedHost, kind: str, owner: Process) -> str:
+def _port_in_use_advice(host: CheckedHost, kind: str, owner: Process) -> Fix:
     """Say what to do about another process that listens on etcd's port of this kind."""
-    fix = f"stop that process, or choose another port with `ports: {{{kind}: …}}`"
+    other_port = f"choose another port with `ports: {{{kind}: …}}`"
+    fix = by_hand("stop that process").or_else(other_port)
     if owner.name.startswith("etcd"):
-        fix = f"leave it running, and choose another port with `ports: {{{kind}: …}}`"
+        fix = by_hand("leave it running").also(other_port)
         if host.deployed and owner.pid:
-            fix += f". If it is this cluster's member, started by hand, run `sudo kill {owner.pid}`, then `start`"
+            ending = on_host("", f"sudo kill {owner.pid}").then(run("start"))
+            fix = steps(fix, when("if it is this cluster's member, started by hand", ending))
     if owner.name.startswith(LISTENER):
-        fix = f"another check or deploy holds the port for a few seconds, so try again. If it stays in use, {fix}"
+        waiting = "another check or deploy holds the port for a few seconds, so try again"
+        fix = steps(waiting, when("if it stays in use", fix))
     return fix
 
 
 def service(host: CheckedHost) -> Iterator[CheckResult]:
     """Find an etcd.service that we did not install. Our unit file would override a packaged one."""
     unit = host.facts.unit
-    fragment = host.facts.unit.fragment  # the unit file that systemd has loaded
-    if unit.running and not host.facts.runs_our_etcd and not host.deployed:
-        text = f"an etcd that etcdctl-remote did not install runs from {fragment}: {LEAVE_UNTOUCHED}"
-        yield host.finding("service", Grade.FAIL, text)
+    fragment = unit.fragment  # the unit file that systemd has loaded
+    if _runs_foreign_etcd(host):
+        text = f"an etcd that etcdctl-remote did not install runs from {fragment}"
+        yield host.finding("service", Grade.FAIL, text, LEAVE_UNTOUCHED)
     elif Layout.UNIT in host.facts.foreign and not host.deployed:
-        text = (
-            f"etcdctl-remote did not install {Layout.UNIT} and would overwrite it: if it is not needed, run "
-            "`systemctl disable etcd` (`systemctl unmask etcd` if it is masked), then move the file aside"
-        )
-        yield host.finding("service", Grade.FAIL, text)
+        text = f"etcdctl-remote did not install {Layout.UNIT} and would overwrite it"
+        disabling = on_host("", "systemctl disable etcd").remark("(`systemctl unmask etcd` if it is masked)")
+        fix = when("if it is not needed", disabling.then("move the file aside"))
+        yield host.finding("service", Grade.FAIL, text, fix)
     elif fragment and fragment != Layout.UNIT:
-        yield host.finding(
-            "service",
-            Grade.WARN,
-            f"{fragment} already exists; this cluster's unit at {Layout.UNIT} overrides it",
-        )
+        text = f"{fragment} already exists; this cluster's unit at {Layout.UNIT} overrides it"
+        yield host.finding("service", Grade.WARN, text)
     elif host.deployed and not unit.running:
-        yield host.finding(
-            "service", Grade.WARN, "the member is not running: run `start`; `logs` shows why it stopped"
-        )
+        fix = steps(run("start"), see("logs").which("shows why it stopped"))
+        yield host.finding("service", Grade.WARN, "the member is not running", fix)
     else:
         yield host.finding("service", Grade.PASS, unit.active if unit.load else "not installed")
 
 
+def _runs_foreign_etcd(host: CheckedHost) -> bool:
+    return host.facts.unit.running and not host.facts.runs_our_etcd and not host.deployed
+
+
 def packages(host: CheckedHost) -> Iterator[CheckResult]:
     """Warn of packages that would act on our etcd. If a package's own etcd is running, `service` reports it."""
-    runs_foreign_etcd = host.facts.unit.running and not host.facts.runs_our_etcd and not host.deployed
-    if not runs_foreign_etcd:
+    if not _runs_foreign_etcd(host):
         for package in host.facts.packages:
-            yield host.finding("package", Grade.WARN, f"{package} → {package.fix}")
+            yield host.finding("package", Grade.WARN, str(package), package.fix)
 
 
 def needrestart(host: CheckedHost) -> Iterator[CheckResult]:
@@ -257,24 +249,20 @@ def needrestart(host: CheckedHost) -> Iterator[CheckResult]:
     if host.facts.needrestart and (host.cluster.release.from_distribution or host.facts.uses_libraries):
         text = (
             "needrestart restarts this etcd after an update of the C library, without a safety check and perhaps on "
-            f"all hosts at once: run {EXEMPT_ETCD}. After such updates, run `restart`"
+            "all hosts at once"
         )
-        yield host.finding("needrestart", Grade.WARN, text)
+        fix = steps(on_host("", EXEMPT_ETCD), when("after such updates", run("restart")))
+        yield host.finding("needrestart", Grade.WARN, text, fix)
 
 
 def programs(host: CheckedHost) -> Iterator[CheckResult]:
     """Find other binaries where our links go. On a host that we deployed, this is only a warning."""
-    foreign = [path for path in host.facts.foreign if path != Layout.UNIT]
+    foreign = ", ".join(path for path in host.facts.foreign if path != Layout.UNIT)
     if foreign and not host.deployed:
-        text = (
-            f"deploy would replace {', '.join(foreign)} with its own links: move each file aside, "
-            "or choose another `paths.bin`"
-        )
-        yield host.finding("programs", Grade.FAIL, text)
+        fix = "move each file aside, or choose another `paths.bin`"
+        yield host.finding("programs", Grade.FAIL, f"deploy would replace {foreign} with its own links", fix)
     elif foreign:
-        yield host.finding(
-            "programs", Grade.WARN, f"deploy will replace {', '.join(foreign)} with its own links"
-        )
+        yield host.finding("programs", Grade.WARN, f"deploy will replace {foreign} with its own links")
     else:
         yield host.finding("programs", Grade.PASS, f"no other etcd binaries in {host.cluster.paths.bin}")
 
@@ -308,8 +296,8 @@ def limits(host: CheckedHost) -> Iterator[CheckResult]:
     if host.facts.max_open_files is not None:
         files = min(files, host.facts.max_open_files)
     if files <= NOFILE_FATAL:
-        text = f"the limit is only {files} open files: etcd does not start with {NOFILE_FATAL} or fewer; raise LimitNOFILE"
-        yield host.finding("limits", Grade.FAIL, text)
+        text = f"the limit is only {files} open files: etcd does not start with {NOFILE_FATAL} or fewer"
+        yield host.finding("limits", Grade.FAIL, text, "raise LimitNOFILE")
     elif files < NOFILE_WARN:
         text = f"the limit is only {files} open files: etcd reserves {NOFILE_FATAL}, and each client connection needs one"
         yield host.finding("limits", Grade.WARN, text)
@@ -354,7 +342,6 @@ CHECKS: tuple[Check, ...] = (
     packages,
     needrestart,
     programs,
-    config,
     data,
     access,
     disk,

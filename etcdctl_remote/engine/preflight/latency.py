@@ -62,7 +62,7 @@ def latency(cluster: ClusterSpec, trips: Trips) -> Iterator[CheckResult]:
         "healthy members may lose their leader. Copy the `settings` below this table into the inventory"
     )
     lines = ("settings:", f"  heartbeat-interval: {proposed}", f"  election-timeout: {proposed * 10}")
-    yield CheckResult(source, CHECK, Grade.WARN, text, lines)
+    yield CheckResult(source, CHECK, Grade.WARN, text, lines=lines)
 
 
 def timeouts(cluster: ClusterSpec) -> tuple[int, int]:

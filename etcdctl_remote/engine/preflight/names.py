@@ -14,6 +14,7 @@ from ...observed.connectivity.connections import Connection
 from ...observed.connectivity.sockets import as_address
 from ...observed.host.findings import CheckResult, Grade
 from ...pki.profiles import Address
+from ...values.fix import by_hand, steps, when
 from .facts import Facts
 from .facts_command import host_names
 
@@ -63,9 +64,10 @@ def explain_by_address(
         alternative = f"make that name resolve to {node.bind_address} on all hosts"
     text = (
         f"{setting}, another address of this host. Members and clients connect there, but etcd listens on "
-        f"{node.bind_address} ({key}.address): set {key}.address to {min(map(str, dialled_on_host))}, or {alternative}"
+        f"{node.bind_address} ({key}.address)"
     )
-    return CheckResult(node.name, "address", Grade.FAIL, text)
+    fix = by_hand(f"set {key}.address to {min(map(str, dialled_on_host))}").or_else(alternative)
+    return CheckResult(node.name, "address", Grade.FAIL, text, fix)
 
 
 def explain_by_name(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: Connection) -> CheckResult | None:
@@ -83,12 +85,10 @@ def explain_by_name(cluster: ClusterSpec, facts: Mapping[str, Facts], conn: Conn
         return loopback
     if resolved & addresses([node.bind_address, *node.names]):
         return None
-    text = (
-        f"{conn.host} resolves to {_format(resolved)} on this host{_hosts_file_line(host_facts, conn.host, resolved)}, "
-        "where nothing responds, but "
-        f"{node.name} has {node.bind_address}: fix DNS or /etc/hosts. Behind NAT, open etcd's ports on the way"
-    )
-    return CheckResult(host_facts.node, NAMES, Grade.FAIL, text)
+    resolution = _describe_resolution(host_facts, conn.host, resolved)
+    text = f"{resolution}, where nothing responds, but {node.name} has {node.bind_address}"
+    fix = steps("fix DNS or /etc/hosts", when("behind NAT", "open etcd's ports on the way"))
+    return CheckResult(host_facts.node, NAMES, Grade.FAIL, text, fix)
 
 
 def addresses(texts: Iterable[str]) -> AddressSet:
@@ -97,8 +97,8 @@ def addresses(texts: Iterable[str]) -> AddressSet:
 
 def _check_resolution(host: str, by_name: Mapping[str, AddressSet]) -> Iterator[CheckResult]:
     if unresolved := [name for name, resolved in by_name.items() if not resolved]:
-        fix = "fix DNS or /etc/hosts, or advertise an IP address"
-        yield CheckResult(host, NAMES, Grade.FAIL, f"this host cannot resolve {', '.join(unresolved)}: {fix}")
+        fix = by_hand("fix DNS or /etc/hosts").or_else("advertise an IP address")
+        yield CheckResult(host, NAMES, Grade.FAIL, f"this host cannot resolve {', '.join(unresolved)}", fix)
 
 
 def _check_loopback(host_facts: Facts, node: NodeSpec) -> Iterator[CheckResult]:
@@ -108,29 +108,28 @@ def _check_loopback(host_facts: Facts, node: NodeSpec) -> Iterator[CheckResult]:
     only_loopback = resolved and all(address.is_loopback for address in resolved)
     if not only_loopback or resolved & addresses([node.bind_address]):
         return
-    where = (
-        f"{name} resolves to {_format(resolved)} on this host{_hosts_file_line(host_facts, name, resolved)}"
-    )
-    fix = f"change the address to {node.bind_address}{_cloud_init_hint(host_facts)}"
+    where = _describe_resolution(host_facts, name, resolved)
+    fix = by_hand(f"change the address to {node.bind_address}{_cloud_init_hint(host_facts)}")
     if host_facts.node == node.name:
         effect = "where etcd does not listen, so `etcdctl endpoint health --cluster` fails here"
-        yield CheckResult(host_facts.node, NAMES, Grade.WARN, f"{where}, {effect}; {fix}")
+        yield CheckResult(host_facts.node, NAMES, Grade.WARN, f"{where}, {effect}", fix)
     else:
         effect = f"a loopback address, so this host cannot reach {node.name}"
-        yield CheckResult(host_facts.node, NAMES, Grade.FAIL, f"{where}, {effect}; {fix}")
+        yield CheckResult(host_facts.node, NAMES, Grade.FAIL, f"{where}, {effect}", fix)
 
 
 def _format(resolved: AddressSet) -> str:
     return ", ".join(sorted(map(str, resolved)))
 
 
-def _hosts_file_line(host_facts: Facts, name: str, resolved: AddressSet) -> str:
-    """Name the line of /etc/hosts with this entry; empty if the answer came from DNS."""
+def _describe_resolution(host_facts: Facts, name: str, resolved: AddressSet) -> str:
+    """Say what a name resolves to, and by which line of /etc/hosts, unless the answer came from DNS."""
+    resolution = f"{name} resolves to {_format(resolved)} on this host"
     for number, text in host_facts.etc_hosts_lines:
         address, *line_names = text.partition("#")[0].split() or [""]  # without its comment
         if name.casefold() in map(str.casefold, line_names) and addresses([address]) <= resolved:
-            return f" (line {number} of /etc/hosts: `{' '.join([address, *line_names])}`)"
-    return ""
+            return f"{resolution} (line {number} of /etc/hosts: `{' '.join([address, *line_names])}`)"
+    return resolution
 
 
 def _cloud_init_hint(host_facts: Facts) -> str:

@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterable
 
 EXEMPT_ETCD = (
-    r"`echo '$nrconf{override_rc}{qr(^etcd\.service$)} = 0;' | sudo tee /etc/needrestart/conf.d/zz-etcd.conf`"
+    r"echo '$nrconf{override_rc}{qr(^etcd\.service$)} = 0;' | sudo tee /etc/needrestart/conf.d/zz-etcd.conf"
 )
 """The command that exempts etcd. `zz-` has the file read last: an earlier one may assign the whole of `override_rc`."""
 

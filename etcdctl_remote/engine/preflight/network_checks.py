@@ -17,7 +17,7 @@ from ...observed.connectivity.sockets import Source, is_admitted
 from ...observed.host.findings import CheckResult, Grade
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
-from ...values.fix import Fix
+from ...values.fix import Fix, by_hand, run, steps
 from .facts import Facts
 from .names import explain_by_address, explain_by_name
 from .network_probe import Probe
@@ -104,7 +104,7 @@ def blocked_findings(
             f"{effect}"
         )
         for node, hint in _opening_hints(cluster, facts, conns, fixes).items():
-            yield CheckResult(node, CHECK, Grade.FAIL, f"{text}; {hint}")
+            yield CheckResult(node, CHECK, Grade.FAIL, text, hint)
 
 
 def _opening_hints(
@@ -140,24 +140,23 @@ def _host_rules(cluster: ClusterSpec, facts: Mapping[str, Facts], name: str) -> 
 def handshake_findings(trials: Iterable[Trial]) -> Iterator[CheckResult]:
     """Find connections that reach another process, or an etcd whose certificates are rejected."""
     for trial in trials:
+        conn = trial.conn
         if trial.outcome == "certificate" and UNREADABLE_CERTIFICATE in trial.reason.upper():
-            text = (
-                f"{trial.conn}: etcd responds without a certificate: its certificate files on {trial.conn.target} are "
-                "missing or unreadable. Do not restart it. Run `deploy` to restore them"
-            )
-            yield CheckResult(trial.conn.source, CHECK, Grade.FAIL, text)
+            cause = f"its certificate files on {conn.target} are missing or unreadable"
+            text = f"{conn}: etcd responds without a certificate: {cause}"
+            fix = steps("do not restart it", run("deploy").remark("to restore them"))
+            yield CheckResult(conn.source, CHECK, Grade.FAIL, text, fix)
         elif trial.outcome == "certificate":
-            text = (
-                f"{trial.conn}: TLS failed: {trial.reason}. Another machine, another process or an etcd with other "
-                f"certificates responds there: check nodes.{trial.conn.target} in the inventory, and `ss -ltnp` on that host"
-            )
-            yield CheckResult(trial.conn.source, CHECK, Grade.FAIL, text, tls=True)
+            cause = "Another machine, another process or an etcd with other certificates responds there"
+            text = f"{conn}: TLS failed: {trial.reason}. {cause}"
+            fix = by_hand(f"check nodes.{conn.target} in the inventory, and `ss -ltnp` on that host")
+            yield CheckResult(conn.source, CHECK, Grade.FAIL, text, fix, tls=True)
         elif trial.outcome == "broken":
             text = (
-                f"{trial.conn}: connected, but {trial.reason}: something between the hosts accepts connections "
+                f"{conn}: connected, but {trial.reason}: something between the hosts accepts connections "
                 "but does not forward the data (a proxy, a load balancer, or an MTU problem)"
             )
-            yield CheckResult(trial.conn.source, CHECK, Grade.FAIL, text)
+            yield CheckResult(conn.source, CHECK, Grade.FAIL, text)
 
 
 # -- the wrong source ------------------------------------------------------------------------
@@ -178,11 +177,10 @@ def _source_findings(cluster: ClusterSpec, generation: Generation, probe: Probe)
             text = (
                 f"{', '.join(acceptors)} {'sees' if len(acceptors) == 1 else 'see'} {name} as {address}"
                 f"{'' if certain else ' (uncertain)'}, which is not in its peer certificate ({certified}), so etcd "
-                f"would reject its connections. The cause is NAT or another interface: "
-                f"set `nodes.{name}.names: [{address}]`, "
-                "or fix the route or `address`"
+                "would reject its connections. The cause is NAT or another interface"
             )
-            yield CheckResult(name, CHECK, Grade.FAIL if certain else Grade.WARN, text)
+            fix = by_hand(f"set `nodes.{name}.names: [{address}]`").or_else("fix the route or `address`")
+            yield CheckResult(name, CHECK, Grade.FAIL if certain else Grade.WARN, text, fix)
 
 
 def _rejected_addresses(source: Source, names: Iterable[str], probe: Probe, acceptor: str) -> list[str]:

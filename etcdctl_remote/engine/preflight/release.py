@@ -10,12 +10,11 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem
 from ...observed.host.findings import CheckResult, Grade
 from ...remote.fleet import Fleet
+from ...values.fix import by_hand
 from ..releases import acquire
 from ..releases.distribution import Offer, ask_for_offer
+from ..session.progress import LAPTOP
 from .facts import Facts
-
-LAPTOP = "laptop"
-"""The `node` of findings that are about this computer."""
 
 
 def check_offers(cluster: ClusterSpec, fleet: Fleet, facts: Mapping[str, Facts]) -> list[CheckResult]:
@@ -48,6 +47,6 @@ def check_archives(cluster: ClusterSpec, facts: Collection[Facts], cache: Path) 
             where = acquire.check_availability(cluster.release, cluster.version, arch, cache, messages.append)
             messages.append(where)
     except Problem as problem:
-        messages.append(problem.message + (f" → {problem.hint}" if problem.hint else ""))
-        return [CheckResult(LAPTOP, "release", Grade.FAIL, "; ".join(messages))]
+        seen = "; ".join((*messages, problem.message))
+        return [CheckResult(LAPTOP, "release", Grade.FAIL, seen, by_hand(problem.hint))]
     return [CheckResult(LAPTOP, "release", Grade.PASS, "; ".join(messages))]

@@ -12,12 +12,14 @@ from ...desired.host import sandbox
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...observed.data.directory import describe_contents
+from ...observed.data.quota import DEFAULT_QUOTA, FLAG, parse_quota
 from ...observed.diagnosis.data_loss import FOREIGN_FILES_ADVICE, describe_shared_directory
 from ...observed.diagnosis.remedies import command_for_lost_member
 from ...observed.diagnosis.start_obstacles import chown_command
 from ...observed.host.findings import CheckResult, Grade
 from ...observed.host.foreign import LEAVE_UNTOUCHED
 from ...observed.state import Data
+from ...values.fix import by_hand, on_host, run, see, steps, when
 from ...values.quantities import size
 from .checked_host import GIB, MIB, CheckedHost
 from .facts import DataDirOverride, Facts, FileSystem
@@ -27,8 +29,6 @@ INSTALL_SPACE = 256 * MIB
 """Bytes needed to install etcd: the archive (25 MB) and the release (80 MB), twice while a broken one is replaced."""
 DATA_SPACE = 256 * MIB
 """The least free bytes for etcd's data: two preallocated WAL segments of 64 MB, a snapshot and a first database."""
-QUOTA = 2 * GIB
-"""etcd's default for quota-backend-bytes."""
 
 
 def data(host: CheckedHost) -> Iterator[CheckResult]:
@@ -41,39 +41,39 @@ def data(host: CheckedHost) -> Iterator[CheckResult]:
             return
     for path, content in ((paths.data, facts.data), (paths.wal, facts.wal)):
         if path is not None:
-            yield host.finding("data", *_grade_directory(host, path, content))
+            yield _grade_directory(host, path, content)
 
 
-def _grade_directory(host: CheckedHost, path: str, content: Data) -> tuple[Grade, str]:
+def _grade_directory(host: CheckedHost, path: str, content: Data) -> CheckResult:
     facts = host.facts
     paths = host.cluster.paths
+    user = host.cluster.user
     holds = f"{path} holds the data of this member"
     if content is not Data.MEMBER:
         holds = describe_contents(path, content, facts.moved_aside)
     # `OTHER`: files, but none of etcd's. They are a problem if they belong to another user than etcd's.
     if content is Data.OTHER and (path in facts.misowned or not facts.user_exists):
-        return Grade.FAIL, describe_shared_directory(host.cluster, path)
+        return host.finding("data", Grade.FAIL, describe_shared_directory(host.cluster, path))
     if content is Data.NO_LOG and not host.deployed:  # etcd's files, but no record in a log
-        return Grade.FAIL, f"{holds}, {FOREIGN_FILES_ADVICE}"
+        return host.finding("data", Grade.FAIL, f"{holds}, {FOREIGN_FILES_ADVICE}")
     if content == "member" and not (host.deployed or host.has_our_log):  # another cluster's data
-        if facts.marker:
-            return Grade.FAIL, f"{path} holds the data of the cluster {facts.marker}: {LEAVE_UNTOUCHED}"
-        return Grade.FAIL, (
-            f"{path} holds the data of an etcd that etcdctl-remote did not install: {LEAVE_UNTOUCHED}. "
-            "If the data is this cluster's and the host was reinstalled, `plan` shows what to do"
+        owner = (
+            f"the cluster {facts.marker}" if facts.marker else "an etcd that etcdctl-remote did not install"
         )
+        if_ours = when("if the data is this cluster's and the host was reinstalled", see("plan"))
+        fix = steps(LEAVE_UNTOUCHED, "" if facts.marker else if_ours)
+        return host.finding("data", Grade.FAIL, f"{path} holds the data of {owner}", fix)
     if facts.marker is not None and content != "member" and path == paths.data:
-        fix = f"mount its disk, or {command_for_lost_member(facts.node, len(host.cluster.nodes))}"
-        text = f"{holds}, but this host had a member: {fix}. Never start the member without its data"
-        return Grade.FAIL, text
+        replacement = command_for_lost_member(facts.node, len(host.cluster.nodes))
+        fix = steps(by_hand("mount its disk").or_else(replacement), "never start the member without its data")
+        return host.finding("data", Grade.FAIL, f"{holds}, but this host had a member", fix)
     if facts.misowned and facts.user_exists and content == "member":
-        user = host.cluster.user
         places = " ".join(f"{directory}/" for directory in paths.directories)
-        fix = f"run `sudo chown {user}: {places} && {chown_command(user, paths)}`, then `deploy`"
-        text = f"{facts.misowned[0]} is not owned by {user}: {fix}"
+        fix = on_host("", f"sudo chown {user}: {places} && {chown_command(user, paths)}").then(run("deploy"))
         # A running member works with these files, so a deploy may continue. Its next start may fail.
-        return Grade.WARN if facts.runs_our_etcd else Grade.FAIL, text
-    return Grade.PASS, holds
+        grade = Grade.WARN if facts.runs_our_etcd else Grade.FAIL
+        return host.finding("data", grade, f"{facts.misowned[0]} is not owned by {user}", fix)
+    return host.finding("data", Grade.PASS, holds)
 
 
 def _other_data_dir(host: CheckedHost, override: DataDirOverride) -> CheckResult:
@@ -81,34 +81,12 @@ def _other_data_dir(host: CheckedHost, override: DataDirOverride) -> CheckResult
     path = host.cluster.paths.data
     if host.facts.data != "member":
         text = f"{override.by} points etcd to the data in {override.path}, but the inventory says {path}"
-        return host.finding("data", Grade.FAIL, f"{text}: change `paths.data` back, or move the data first")
+        return host.finding("data", Grade.FAIL, text, "change `paths.data` back, or move the data first")
     if override.has_member_data:
         text = f"{override.by} points etcd to the data in {override.path}, but {path} holds data too"
     else:
         text = f"{override.by} points etcd to {override.path}, but its data is in {path}"
-    return host.finding("data", Grade.WARN, f"{text}: `deploy` fixes this, or shows what to do")
-
-
-def config(host: CheckedHost) -> Iterator[CheckResult]:
-    """Check the configuration directories that also hold other programs' files.
-
-    Such a directory keeps its owner and mode. So root must control this cluster's files there, and etcd's user must be
-    able to read them.
-    """
-    path = host.cluster.paths.config
-    user = host.cluster.user
-    for place in host.facts.occupied:
-        names = ", ".join(place.names[:3]) + (" and more" if len(place.names) > 3 else "")
-        text = f"{place.path} also holds other files ({names}), so it stays {place.rights}"
-        if place.state.holds_files_for(user):
-            yield host.finding("config", Grade.PASS, text)
-        else:
-            why = f"This cluster's files there must be controlled by root and readable by {user}"
-            yield host.finding(
-                "config", Grade.FAIL, f"{text}. {why}: choose a separate directory for `paths.config`"
-            )
-    if not host.facts.occupied:
-        yield host.finding("config", Grade.PASS, f"{path} is not used by anything else")
+    return host.finding("data", Grade.WARN, text, run("deploy").which("fixes this, or shows what to do"))
 
 
 def access(host: CheckedHost) -> Iterator[CheckResult]:
@@ -122,20 +100,18 @@ def access(host: CheckedHost) -> Iterator[CheckResult]:
     if not closed:
         yield host.finding("access", Grade.PASS, f"the user {cluster.user} can reach its directories")
         return
-    text = (
-        f"the user {cluster.user} cannot pass {', '.join(closed)}, so etcd would not start: run "
-        f"`sudo chmod a+x {shlex.join(closed)}` on {facts.node}, then run the task again"
-    )
+    text = f"the user {cluster.user} cannot pass {', '.join(closed)}, so etcd would not start"
+    fix = on_host(facts.node, f"sudo chmod a+x {shlex.join(closed)}").then("run the task again")
     unit_options = (*cluster.service, *dict(facts.dropins))
     may_pass_by_group = "SupplementaryGroups" in unit_options
-    yield host.finding("access", Grade.WARN if may_pass_by_group else Grade.FAIL, text)
+    yield host.finding("access", Grade.WARN if may_pass_by_group else Grade.FAIL, text, fix)
 
 
 def disk(host: CheckedHost) -> Iterator[CheckResult]:
     """Check the free space where etcd is installed and where it writes."""
     paths = host.cluster.paths
     by_path = host.facts.file_systems
-    quota = int(host.node.settings.get("quota-backend-bytes", "0") or 0) or QUOTA  # 0 means the default
+    quota = parse_quota(host.node.settings.get(FLAG, "0")) or DEFAULT_QUOTA
     # Each need is a path, the bytes required there, the bytes recommended, and their purpose.
     needs = []
     if not host.facts.installed:
@@ -158,37 +134,34 @@ def room_to_join(cluster: ClusterSpec, facts: Facts, database: int) -> Iterator[
     place = facts.file_systems.get(cluster.paths.data)
     needed = database + DATA_SPACE
     if place and place.free < needed:
-        text = (
-            f"only {size(place.free)} free on {place.mount}, but a new member needs {size(needed)} for the database of "
-            f"{size(database)} and its log: free up space, or shrink the database with `defrag`"
-        )
+        need = f"a new member needs {size(needed)} for the database of {size(database)} and its log"
+        fix = by_hand("free up space").or_else(run("defrag").remark("to shrink the database"))
         if facts.data == "member":
-            text += ". The old member's data stays on that disk"
-        yield CheckResult(facts.node, "disk", Grade.FAIL, text)
+            fix = steps(fix, "the old member's data stays on that disk")
+        yield CheckResult(
+            facts.node, "disk", Grade.FAIL, f"only {size(place.free)} free on {place.mount}, but {need}", fix
+        )
 
 
 def _check_room(
     host: CheckedHost, path: str, required: int, recommended: int, purpose: str
 ) -> Iterator[CheckResult]:
     place = host.facts.file_systems.get(path)
-    holds_member = path != Layout.RELEASES and host.has_member
     if place is None:
         yield host.finding("disk", Grade.WARN, f"the free space at {path} cannot be determined")
-    elif place.free < required and holds_member:
-        # Only a warning: the member's files exist already, and a deploy must be able to start it, as `start` would.
-        text = f"only {size(place.free)} free on {place.mount} for {path}: free up space {purpose}"
-        yield host.finding("disk", Grade.WARN, text)
-    elif place.free < required:
-        text = (
-            f"only {size(place.free)} free on {place.mount} for {path}: {size(required)} are needed {purpose}"
-        )
-        yield host.finding("disk", Grade.FAIL, text)
+        return
+    # A member's files exist already, and a deploy must be able to start it, as `start` would.
+    grade = Grade.WARN if path != Layout.RELEASES and host.has_member else Grade.FAIL
+    where = f"free on {place.mount} for {path}"
+    if place.free < required:
+        need = f"free up space {purpose}" if grade is Grade.WARN else f"{size(required)} are needed {purpose}"
+        yield host.finding("disk", grade, f"only {size(place.free)} {where}: {need}")
     elif place.inodes is not None and place.inodes < 100:
-        grade = Grade.WARN if holds_member else Grade.FAIL
-        yield host.finding("disk", grade, f"only {place.inodes} inodes free on {place.mount} for {path}")
+        yield host.finding("disk", grade, f"only {place.inodes} inodes {where}")
     elif place.free < recommended:
-        text = f"{size(place.free)} free on {place.mount} for {path}: {size(recommended)} are recommended {purpose}"
-        yield host.finding("disk", Grade.WARN, text)
+        yield host.finding(
+            "disk", Grade.WARN, f"{size(place.free)} {where}: {size(recommended)} are recommended {purpose}"
+        )
 
 
 def sandbox_findings(host: CheckedHost) -> Iterator[CheckResult]:
@@ -221,7 +194,7 @@ def sandbox_findings(host: CheckedHost) -> Iterator[CheckResult]:
                 fix += f", or change {restriction.option} {by}"
             trial_start_decides = host.facts.runs_our_etcd and path not in host.cluster.paths.directories
             grade = Grade.WARN if trial_start_decides else Grade.FAIL
-            yield host.finding("sandbox", grade, f"{where}{restriction}; {fix}")
+            yield host.finding("sandbox", grade, f"{where}{restriction}", fix)
     if not restricted:
         yield host.finding("sandbox", Grade.PASS, "the unit lets etcd use its directories")
 
@@ -251,18 +224,18 @@ def _advise_writable(host: CheckedHost, place: FileSystem) -> str:
 def _check_mount(host: CheckedHost, place: FileSystem) -> Iterator[CheckResult]:
     paths = host.cluster.paths
     if "ro" in place.options:
-        text = f"{place.mount} is mounted read-only, so {place.path} is not writable: {_advise_writable(host, place)}"
-        yield host.finding("mounts", Grade.FAIL, text)
+        text = f"{place.mount} is mounted read-only, so {place.path} is not writable"
+        yield host.finding("mounts", Grade.FAIL, text, _advise_writable(host, place))
     if "noexec" in place.options and place.path == Layout.RELEASES:
-        text = f"{place.mount} is mounted noexec, so etcd in {Layout.RELEASES} cannot run: mount it with exec"
-        yield host.finding("mounts", Grade.FAIL, text)
+        text = f"{place.mount} is mounted noexec, so etcd in {Layout.RELEASES} cannot run"
+        yield host.finding("mounts", Grade.FAIL, text, "mount it with exec")
     if "noexec" in place.options and place.path == paths.bin:
-        text = f"{place.mount} is mounted noexec, so etcdctl.sh in {paths.bin} cannot run: choose another `paths.bin`"
-        yield host.finding("mounts", Grade.WARN, text)
+        text = f"{place.mount} is mounted noexec, so etcdctl.sh in {paths.bin} cannot run"
+        yield host.finding("mounts", Grade.WARN, text, "choose another `paths.bin`")
     if place.path in paths.directories:
         if place.type in ("tmpfs", "ramfs"):
             text = f"{place.path} is in memory ({place.type}): this member loses its data at every reboot"
             yield host.finding("mounts", Grade.WARN, text)
         elif place.type.startswith(("nfs", "cifs", "smb", "fuse", "9p")):
-            text = f"{place.path} is on {place.type}, where etcd's locks and syncs are not safe: use a local disk"
-            yield host.finding("mounts", Grade.WARN, text)
+            text = f"{place.path} is on {place.type}, where etcd's locks and syncs are not safe"
+            yield host.finding("mounts", Grade.WARN, text, "use a local disk")

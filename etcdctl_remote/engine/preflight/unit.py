@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Collection
 
 from ...desired.etcd.release import arch_of
 from ...desired.host import build_host_spec, service
@@ -15,10 +15,8 @@ from ...errors import CommandFailed, TimedOut
 from ...observed.host.findings import CheckResult, Grade
 from ...pki.generation import Generation
 from ...remote import units
-from ...remote.fleet import HOSTS, Fleet
 from ...remote.host import Host
 from ...values import untrusted
-from .checked_host import as_finding
 from .facts import Facts
 
 
@@ -31,32 +29,17 @@ def customised_nodes(cluster: ClusterSpec, nodes: Collection[str]) -> tuple[str,
     )
 
 
-def lint(
-    cluster: ClusterSpec,
-    generation: Generation,
-    fleet: Fleet,
-    facts: Mapping[str, Facts],
-    on_done: Callable[[], None] = lambda: None,
-) -> list[CheckResult]:
-    """Lint the unit on each host that has systemd-analyze, and return one finding each. `on_done` follows each host."""
+def can_lint(facts: Facts) -> bool:
+    return facts.init == "systemd" and "systemd-analyze" not in facts.missing_commands
 
-    def lint_host(host: Host) -> CheckResult:
-        try:
-            text = _render_unit(cluster, generation, facts[host.name])
-            output = host.run(units.lint(cluster.paths.etcd, service.LINES), text).text
-        except (CommandFailed, TimedOut) as problem:
-            return _failure_finding(host.name, problem)
-        finally:
-            on_done()
-        return _success_finding(host.name, facts[host.name].systemd, output.splitlines())
 
-    lintable_hosts = {
-        name: fleet.hosts[name]
-        for name, host_facts in facts.items()
-        if host_facts.init == "systemd" and "systemd-analyze" not in host_facts.missing_commands
-    }
-    answers = fleet.spread(lintable_hosts, lint_host, HOSTS)
-    return [as_finding(name, "unit", answer) for name, answer in answers.items()]
+def lint(cluster: ClusterSpec, generation: Generation, host: Host, facts: Facts) -> CheckResult:
+    text = _render_unit(cluster, generation, facts)
+    try:
+        output = host.run(units.lint(cluster.paths.etcd, service.LINES), text).text
+    except (CommandFailed, TimedOut) as problem:
+        return _failure_finding(host.name, problem)
+    return _success_finding(host.name, facts.systemd, output.splitlines())
 
 
 def _success_finding(node: str, systemd: int | None, output: Collection[str]) -> CheckResult:
@@ -76,7 +59,7 @@ def _success_finding(node: str, systemd: int | None, output: Collection[str]) ->
 def _failure_finding(node: str, problem: CommandFailed | TimedOut) -> CheckResult:
     if isinstance(problem, CommandFailed) and problem.exit_status == units.BAD_UNIT:
         output = untrusted.line("; ".join(problem.stderr.strip().split("\n")))
-        return CheckResult(node, "unit", Grade.FAIL, f"{output} → {with_edit_as_suspect(units.FIX)}")
+        return CheckResult(node, "unit", Grade.FAIL, output, with_edit_as_suspect(units.FIX))
     return CheckResult(node, "unit", Grade.WARN, f"cannot be verified: {problem.message}")
 
 

@@ -45,7 +45,7 @@ def gateway_warnings(members: Sequence[MemberDemands]) -> Iterator[CheckResult]:
         if answer.state in (ApiState.OFF, ApiState.FAILS):
             error = f" ({answer.error})" if answer.error else ""
             problem = f"its JSON gateway {answer.state}{error}. {GATEWAY_USERS}"
-            yield CheckResult(member.node, "gateway", Grade.WARN, f"{problem}: {advise_gateway(member)}")
+            yield CheckResult(member.node, "gateway", Grade.WARN, problem, advise_gateway(member))
 
 
 def advise_gateway(member: MemberDemands) -> Fix:

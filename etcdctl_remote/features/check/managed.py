@@ -10,17 +10,17 @@ from functools import partial
 from ...desired.inventory.model import ClusterSpec
 from ...engine.preflight import checks
 from ...engine.preflight.host_checks import RECORDED
-from ...engine.preflight.release import LAPTOP
+from ...engine.rollout.checks.host_setup import shareable_directories, shared_directory_fault
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.session.cache import cache_dir
-from ...engine.session.progress import StageReporter
+from ...engine.session.progress import LAPTOP, StageReporter
 from ...engine.session.session import Session
-from ...errors import NotOurs, Problem, Unreachable, message_without_host
+from ...errors import NotOurs, Problem
 from ...observed.certificates.handshake_failures import certificate_causes
 from ...observed.certificates.report_model import Survey
 from ...observed.diagnosis.member_cause import describe_cause, find_cause
 from ...observed.diagnosis.other_clusters import describe_cloned_host, describe_other_data
-from ...observed.host.findings import CheckResult, Grade
+from ...observed.host.findings import CheckResult, Grade, failed_check
 from ...observed.state import ClusterState
 from ...plan.journal import operator
 from ...remote.lock import beside
@@ -34,7 +34,10 @@ PARTS = 4  # the slow parts of a check: the hosts, the unit, the connections and
 
 def check(session: Session) -> tuple[CheckResult, ...]:
     """Run every check on every node and client. An unreachable host is a finding, and the others are still checked."""
-    unreachable = tuple(_unreachable_finding(name, problem) for name, problem in session.unreachable.items())
+    unreachable = [
+        failed_check(name, "owner" if isinstance(problem, NotOurs) else "ssh", problem)
+        for name, problem in session.unreachable.items()
+    ]
     local_warnings = tuple(_local_warnings(session))
     on_nodes = _check_nodes(session) if session.fleet.hosts else ()
     return (*local_warnings, *unreachable, *on_nodes, *_client_findings(session))
@@ -64,11 +67,25 @@ def _check_nodes(session: Session) -> tuple[CheckResult, ...]:
         CheckResult(name, "member", Grade.FAIL, why.sentence)
         for name, why in certificate_causes(survey).items()
     ]
-    examined = narrowed.observer.examine(observe_stable(narrowed, within=SHORT_SETTLE))
+    paths = dict.fromkeys(fleet.hosts, shareable_directories(session.cluster))
+    examined = narrowed.observer.examine(observe_stable(narrowed, paths, within=SHORT_SETTLE))
     state = narrowed.observer.with_unusable(examined, on_disk)  # certificates that etcd could not load
     if certificate_faults or session.access.outdated_parts:  # either one explains the failed TLS handshakes
         findings = tuple(finding for finding in findings if not finding.tls)
-    return (*certificate_faults, *findings, *_member_findings(narrowed.cluster, state))
+    directories = _directory_findings(narrowed.cluster, state, generation.token if generation else None)
+    return (*certificate_faults, *findings, *directories, *_member_findings(narrowed.cluster, state))
+
+
+def _directory_findings(
+    cluster: ClusterSpec, state: ClusterState, token: str | None
+) -> Iterator[CheckResult]:
+    for name, host in state.hosts.items():
+        if fault := shared_directory_fault(cluster, host, token):
+            yield CheckResult(name, "config", Grade.FAIL, fault.sentence)
+        else:
+            yield CheckResult(
+                name, "config", Grade.PASS, f"{cluster.paths.config} can hold this cluster's files"
+            )
 
 
 def _member_findings(cluster: ClusterSpec, state: ClusterState) -> Iterator[CheckResult]:
@@ -81,12 +98,6 @@ def _member_findings(cluster: ClusterSpec, state: ClusterState) -> Iterator[Chec
             is_prevented = cause.has(Trait.MENDED_BY_DEPLOY) and not state.hosts[name].overrides
             grade = Grade.WARN if is_prevented else Grade.FAIL
             yield CheckResult(name, "member", grade, f"{name} {describe_cause(cluster, state, name)}")
-
-
-def _unreachable_finding(host: str, problem: Problem) -> CheckResult:
-    kind = "" if isinstance(problem, Unreachable | NotOurs) else f"{type(problem).__name__}: "
-    line = f"{kind}{message_without_host(host, problem)}" + (f" → {problem.hint}" if problem.hint else "")
-    return CheckResult(host, "owner" if isinstance(problem, NotOurs) else "ssh", Grade.FAIL, line)
 
 
 def _client_findings(session: Session) -> Iterator[CheckResult]:
@@ -109,9 +120,7 @@ def _recorded_keys(session: Session) -> Iterator[CheckResult]:
     hosts = {name: host for name, host in fleet.hosts.items() if name not in session.fleet.hosts}
     for name, problem in fleet.spread(hosts, lambda host: host.refuse_recorded()).items():
         if isinstance(problem, Problem):
-            yield CheckResult(
-                name, RECORDED, Grade.FAIL, f"{message_without_host(name, problem)} → {problem.hint}"
-            )
+            yield failed_check(name, RECORDED, problem)
 
 
 def _old_patroni(session: Session) -> Iterator[CheckResult]:

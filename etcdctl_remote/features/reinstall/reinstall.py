@@ -37,7 +37,7 @@ from ..deploy.other_units import OtherEtcd, find_others
 from . import clearing, obstacles
 from .examine import examine_all
 
-IN_THE_WAY = ("ports", "service", "programs", "config", "data")
+IN_THE_WAY = ("ports", "service", "programs", "data")
 """The host checks that the other installation fails until it is moved aside."""
 
 

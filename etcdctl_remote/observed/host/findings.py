@@ -6,9 +6,12 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import StrEnum
 
+from ...errors import Problem, message_without_host
+from ...values.fix import NO_FIX, Fix, by_hand
+
 
 class Grade(StrEnum):
-    """A failure may block a task; a warning never does."""
+    """A failure may block a task; a warning never does. The worst is last."""
 
     PASS = "pass"  # noqa: S105 (the word, not a password)
     WARN = "warn"
@@ -17,19 +20,25 @@ class Grade(StrEnum):
 
 @dataclass(frozen=True)
 class CheckResult:
-    """One check on one node. `message` is the value seen if the check has passed, and otherwise the fix."""
+    """One row of `check`. Unlike a `Finding`, it may say that all is well."""
 
     node: str
     check: str
     result: Grade
-    message: str
+    seen: str
+    fix: Fix = NO_FIX
     lines: tuple[str, ...] = ()
     """What to paste into the inventory."""
     tls: bool = False
     """Whether a TLS handshake failed: other certificates may help."""
 
+    @property
+    def message(self) -> str:
+        return f"{self.seen}: {self.fix}" if self.fix else self.seen
 
-_SEVERITY = {Grade.PASS: 0, Grade.WARN: 1, Grade.FAIL: 2}
+
+def failed_check(node: str, check: str, problem: Problem) -> CheckResult:
+    return CheckResult(node, check, Grade.FAIL, message_without_host(node, problem), by_hand(problem.hint))
 
 
 def worst_last(findings: Iterable[CheckResult]) -> tuple[CheckResult, ...]:
@@ -37,7 +46,7 @@ def worst_last(findings: Iterable[CheckResult]) -> tuple[CheckResult, ...]:
 
     Findings of the same severity keep their order.
     """
-    return tuple(sorted(findings, key=lambda finding: _SEVERITY[finding.result]))
+    return tuple(sorted(findings, key=lambda finding: list(Grade).index(finding.result)))
 
 
 def document(findings: Iterable[CheckResult]) -> dict[str, object]:

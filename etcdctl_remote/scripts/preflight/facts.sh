@@ -11,13 +11,6 @@
 . lib/packaged.sh
 . lib/recorded.sh
 
-# $1 a directory, $2 a pattern for the names that belong there
-print_other_names() {
-  # shellcheck disable=SC2010 # the names are only shown
-  found=$(ls -A -- "$1/" 2>/dev/null | grep -vxE "$2" | head -n 4 | tr '\n' /)
-  [ -z "$found" ] || echo "$(stat -L -c '%04a %U:%G' -- "$1") $1//$found"
-}
-
 describe_system() {
   section id
   id -u
@@ -59,11 +52,6 @@ describe_foreign_files() {
   for path in "$bin/etcd" "$bin/etcdctl" "$bin/etcdutl"; do
     [ -e "$path" ] && [ ! -L "$path" ] && echo "$path"
   done
-  section config
-  if ! readlink -- "$config/$current" | grep -qxE '[0-9a-f]{16}' && [ "$(readlink -- "$config/$marker")" != identity ]; then
-    print_other_names "$config" 'pki|member|identity|etcdctl[.]env|backup[.]sh|etcd[.]conf.*|lost[+]found|[.]etcdctl-remote[.].*'
-    print_other_names "$config/${current%/*}" 'current|[0-9a-f]{16}|[.]etcdctl-remote[.].*'
-  fi
   section token
   sed -n 's/.*--initial-cluster-token=\([^" \\]*\).*/\1/p' "$unit_file" 2>/dev/null
 }

@@ -156,7 +156,7 @@ def test_a_taken_port_is_refused_before_the_first_change(lab3: Lab) -> None:
             done = drive.assert_fails(lab3, exit_codes.REFUSED, "nothing was changed")
     drive.assert_line(done, "port 2380", f"pid {pid}", "systemd-socket")
     drive.assert_line(
-        done, "unit", "MemoryMax=lots", "Invalid memory limit", "Foo=1", "→ fix it under `service`"
+        done, "unit", "MemoryMax=lots", "Invalid memory limit", "Foo=1", ": fix it under `service`"
     )
     assert drive.leftovers(lab3) == []
     assert "n2:" in done.err

@@ -191,12 +191,23 @@ def test_forbidden_forwarding_is_a_warning_and_tcp_is_still_tried(no_forwarding:
 def test_every_failure_is_listed_at_once_and_nothing_is_changed(lab3: labs.Lab) -> None:
     execute(lab3.node("n1"), "mkdir -p /var/lib/etcd; echo mine >/var/lib/etcd/file")
     execute(lab3.node("n2"), "iptables -I INPUT -p tcp --dport 2380 -j DROP")
-    execute(lab3.node("n3"), "mkdir -p -m 700 /etc/etcd; touch /etc/etcd/theirs.pem")
+    execute(lab3.node("n3"), "touch /usr/local/bin/etcd")
     with connect_to_lab(lab3) as (cluster, generation, fleet), pytest.raises(Refused) as caught:
         checks.refuse_failing(cluster, generation, fleet)
     assert "/var/lib/etcd contains files that are not etcd's" in caught.value.hosts["n1"]
     assert "port 2380" in caught.value.hosts["n2"]
-    assert "/etc/etcd also holds other files (theirs.pem)" in caught.value.hosts["n3"]
+    assert "deploy would replace /usr/local/bin/etcd" in caught.value.hosts["n3"]
+
+
+def test_check_fails_a_shared_directory_for_which_deploy_refuses(lab3: labs.Lab) -> None:
+    execute(lab3.node("n2"), "mkdir -p -m 755 /etc/etcd; touch /etc/etcd/theirs.pem")
+    execute(lab3.node("n3"), "mkdir -p -m 700 /etc/etcd; touch /etc/etcd/theirs.pem")
+    results = json.loads(run(lab3, "check", "--output", "json").stdout)["result"]
+    config = {row["node"]: row for row in results if row["check"] == "config"}
+    assert {name: row["result"] for name, row in config.items()} == {"n1": "pass", "n2": "pass", "n3": "fail"}
+    assert "/etc/etcd holds other files (theirs.pem)" in config["n3"]["message"]
+    refused = run(lab3, "deploy", "--yes", "--output", "json")
+    assert json.loads(refused.stdout)["hosts"]["n3"].startswith(config["n3"]["message"])
 
 
 def test_a_deploy_behind_a_firewall_is_refused_untouched(lab3: labs.Lab) -> None:

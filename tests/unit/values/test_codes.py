@@ -171,7 +171,8 @@ def test_the_manual_explains_each_code_of_allow() -> None:
 
 def test_the_names_of_checks_are_unchanged() -> None:
     of_hosts = arguments("finding", position=0, among=3)  # other methods of that name take no grade
-    assert {*arguments("CheckResult", position=1), *of_hosts} == split_codes(CHECKS)
+    others = (*arguments("CheckResult", position=1), *arguments("failed_check", position=1))
+    assert {*of_hosts, *others} == split_codes(CHECKS)
 
 
 def test_the_verdicts_on_certificates_are_unchanged() -> None:

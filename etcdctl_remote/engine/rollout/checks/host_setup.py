@@ -18,7 +18,7 @@ from ....observed.host.unit_state import ClearedKey
 from ....observed.state import ClusterState, Data, HostState
 from ....values.codes import reports
 from ....values.finding import Finding, Trait, sentences
-from ....values.fix import by_hand
+from ....values.fix import by_hand, on_host
 from ...session.ownership import may_change
 from ..desired_state import DesiredState
 
@@ -176,32 +176,37 @@ def log_directory_faults(user: str, settings: Mapping[str, str], host: HostState
 
 
 def shared_directory_unfit(desired: DesiredState, state: ClusterState) -> dict[str, str]:
-    """Find directories that hold other programs' files and do not suit ours. We never change their owner or mode."""
-    config = desired.cluster.paths.config
-    user = desired.cluster.user
     token = desired.generation.token
-    reasons = {}
-    for name, host in state.hosts.items():
-        if may_change(desired.cluster, host, token):  # the host is ours already
-            continue
-        for path in (Layout.RELEASES, config, desired.cluster.paths.pki):
-            folder = host.paths.get(path)
-            if (
-                folder is None
-                or not folder.foreign_entries
-                or folder.has_deleted_owner
-                or folder.holds_files_for(user)
-            ):
-                continue
-            fix = "choose another `paths.config`"
-            if path == Layout.RELEASES:
-                fix = f"run `sudo chown root: {path}` and `sudo chmod 755 {path}`"
-            reasons[name] = (
+    return sentences(
+        {name: shared_directory_fault(desired.cluster, host, token) for name, host in state.hosts.items()}
+    )
+
+
+def shareable_directories(cluster: ClusterSpec) -> tuple[str, ...]:
+    return cluster.paths.pki, cluster.paths.config, Layout.RELEASES
+
+
+def shared_directory_fault(cluster: ClusterSpec, host: HostState, token: str | None) -> Finding | None:
+    """Find a directory that holds other programs' files and does not suit ours. We never change its owner or mode."""
+    if may_change(cluster, host, token):  # the host is ours already
+        return None
+    for path in shareable_directories(cluster):
+        folder = host.paths.get(path)
+        if (
+            folder
+            and folder.foreign_entries
+            and not (folder.has_deleted_owner or folder.holds_files_for(cluster.user))
+        ):
+            problem = (
                 f"{path} holds other files ({', '.join(folder.foreign_entries)}), so etcdctl-remote does not change "
-                f"its owner and mode ({folder.owner}:{folder.group} {folder.mode:04o}). It must be owned by root, "
-                f"writable only by root, and accessible to {user}: {fix}"
+                f"its owner and mode ({folder.owner}:{folder.group} {folder.mode:04o})"
             )
-    return reasons
+            rule = f"It must be owned by root, writable only by root, and accessible to {cluster.user}"
+            fix = by_hand("choose another `paths.config`")
+            if path == Layout.RELEASES:
+                fix = on_host("", f"sudo chown root: {path}").also(on_host("", f"sudo chmod 755 {path}"))
+            return Finding("needs-repair", problem, fix, details=(rule,))
+    return None
 
 
 SETUP = (

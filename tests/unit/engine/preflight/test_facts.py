@@ -12,8 +12,6 @@ from dataclasses import replace
 from ipaddress import ip_address
 from pathlib import Path
 
-import pytest
-
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.desired.layout import Layout
@@ -165,52 +163,6 @@ def read_facts(folder: Path) -> facts.Facts:
     words = sh(command.script, *args)
     process = subprocess.run(words, capture_output=True, env=ENVIRONMENT, check=True)
     return facts.read(spec, "n1", process.stdout.decode())
-
-
-OURS = ("pki/current -> 0123456789abcdef", "pki/0123456789abcdef/ca.crt", "identity", "member -> identity")
-# Each row has the entries of the config directory (`a/` is a folder, `a -> b` a link), and the names that are reported.
-# At most four are reported for the directory itself (the key ""), and four for its subfolder `pki`.
-# In a directory that a deploy of ours has set up, other files are not reported.
-CONFIGS = [
-    ((), {}),
-    (("ssl/", "openssl.cnf"), {"": ("openssl.cnf", "ssl")}),
-    (("manifests/", "pki/ca.crt"), {"": ("manifests",), "/pki": ("ca.crt",)}),
-    (("pki/ca.crt",), {"/pki": ("ca.crt",)}),
-    (("a", "b", "c", "d", "e"), {"": ("a", "b", "c", "d")}),
-    (("etcd.conf", "etcd.conf.rpmsave", "lost+found/"), {}),
-    (("pki/", ".etcdctl-remote.0123456789ab/"), {}),
-    (("pki/0123456789abcdef/ca.crt", "etcdctl.env"), {}),
-    ((*OURS, "notes", "pki/notes"), {}),
-    (("member -> identity", "notes"), {}),
-    (("pki/current -> elsewhere", "member", "notes"), {"": ("notes",)}),
-]
-
-
-@pytest.mark.parametrize(("layout", "expected"), CONFIGS)
-def test_foreign_files_in_the_config_directory_are_detected(
-    tmp_path: Path, layout: tuple[str, ...], expected: dict[str, tuple[str, ...]]
-) -> None:
-    config = tmp_path / "config"
-    for name in layout:
-        path, _, target = name.partition(" -> ")
-        place = config / path
-        (place if path.endswith("/") else place.parent).mkdir(parents=True, exist_ok=True)
-        if target:
-            place.symlink_to(target)
-        elif not path.endswith("/"):
-            place.touch()
-
-    spec = replace(cluster(), paths=replace(cluster().paths, config=str(config), data="/nowhere/a"))
-    command = facts_command.command(spec)
-    words = sh(command.script, *command.args)
-    process = subprocess.run(words, capture_output=True, env=ENVIRONMENT, check=True)
-    occupied = facts.read(spec, "n1", process.stdout.decode()).occupied
-
-    reported = [(place.path.removeprefix(str(config)), place.names) for place in occupied]
-    assert reported == list(expected.items())
-    # The mode depends on this machine's umask. If nothing is expected, the directory may not exist.
-    owner = f"{config.owner()}:{config.group()}" if expected else ""
-    assert {place.rights for place in occupied} <= {f"{mode} {owner}" for mode in ("0755", "0775")}
 
 
 def test_every_program_that_scripts_run_is_checked_for() -> None:

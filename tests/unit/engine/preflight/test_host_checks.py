@@ -20,7 +20,6 @@ from etcdctl_remote.engine.preflight.facts import (
     DataDirOverride,
     Facts,
     FileSystem,
-    OccupiedDirectory,
     Process,
 )
 from etcdctl_remote.engine.preflight.packages import Package
@@ -130,7 +129,6 @@ Change = Callable[[Facts], Facts]
 # The check, a change to the facts of a good host, the expected grade, and a part of the message.
 # Some fields of the facts:
 # - `foreign`: files that we did not install, at paths that we would use.
-# - `occupied`: config directories that hold files of other programs.
 # - `marker`: the name of the cluster whose member has run on the host.
 # - `token`: the cluster token in the unit. Ours is "0123456789abcdef" * 2.
 # - `misowned`: paths in the data directory that do not belong to etcd's user.
@@ -202,36 +200,6 @@ CASES: list[tuple[str, Change, Grade, str]] = [
         lambda f: replace(f, foreign=("/etc/systemd/system/etcd.service",)),
         Grade.FAIL,
         "would overwrite it",
-    ),
-    (
-        "config",
-        lambda f: replace(f, occupied=(OccupiedDirectory("/etc/etcd", "0755 root:root", ("ssl",)),)),
-        Grade.PASS,
-        "/etc/etcd also holds other files (ssl), so it stays 0755 root:root",
-    ),
-    (
-        "config",
-        lambda f: replace(f, occupied=(OccupiedDirectory("/etc/etcd", "0700 root:root", ("ssl",)),)),
-        Grade.FAIL,
-        "stays 0700 root:root. This cluster's files there must be controlled by root and readable by etcd",
-    ),
-    (
-        "config",
-        lambda f: replace(f, occupied=(OccupiedDirectory("/etc/etcd", "0755 etcd:etcd", ("ssl",)),)),
-        Grade.FAIL,
-        "files there must be controlled by root",
-    ),
-    (
-        "config",
-        lambda f: replace(f, occupied=(OccupiedDirectory("/etc/etcd", "0777 root:root", tuple("abcd")),)),
-        Grade.FAIL,
-        "other files (a, b, c and more)",
-    ),
-    (
-        "config",
-        lambda f: replace(f, occupied=(OccupiedDirectory("/etc/etcd", "0750 root:etcd", ("notes",)),)),
-        Grade.PASS,
-        "stays 0750 root:etcd",
     ),
     (
         "programs",
@@ -387,7 +355,7 @@ def test_existing_problems_of_a_stopped_member_do_not_block_deploy(check: str, c
             Data.MEMBER,
             False,
             Grade.WARN,
-            "points etcd to /srv/etcd, but its data is in /var/lib/etcd: `deploy`",
+            "points etcd to /srv/etcd, but its data is in /var/lib/etcd: run `deploy`",
         ),
         (Data.MEMBER, True, Grade.WARN, "the data in /srv/etcd, but /var/lib/etcd holds data too"),
         (Data.EMPTY, True, Grade.FAIL, "the inventory says /var/lib/etcd: change `paths.data` back"),

@@ -83,7 +83,7 @@ def test_name_of_another_member_resolving_to_loopback_fails() -> None:
     (finding,) = complaints({"n2": {"n1.example": ("127.0.1.1",)}}, lines=(HOSTS_LINE,))
     assert (finding.node, finding.result) == ("n2", Grade.FAIL)
     assert (
-        "a loopback address, so this host cannot reach n1; change the address to 10.226.82.11"
+        "a loopback address, so this host cannot reach n1: change the address to 10.226.82.11"
         in finding.message
     )
 

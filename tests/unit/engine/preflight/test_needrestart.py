@@ -68,6 +68,6 @@ def test_settings_of_a_removed_needrestart_restart_nothing(tmp_path):
 
 def test_advised_command_ends_the_warning(tmp_path):
     assert restarts(tmp_path, UBUNTU, "")
-    advised = EXEMPT_ETCD.strip("`").replace("sudo ", "").replace("/etc/needrestart", str(tmp_path))
+    advised = EXEMPT_ETCD.replace("sudo ", "").replace("/etc/needrestart", str(tmp_path))
     subprocess.run(["sh", "-c", advised], check=True, capture_output=True)
     assert not restarts(tmp_path, UBUNTU, "")

@@ -40,8 +40,7 @@ def test_archive_is_checked_for_every_architecture_that_needs_it(tmp_path: Path)
     assert finding.result is Grade.FAIL
     assert f"{archive} exists" in finding.message
     assert (
-        f"{tmp_path}/etcd-arm64.tar.gz: there is no such archive (etcd 3.6.14, arm64) → put"
-        in finding.message
+        f"{tmp_path}/etcd-arm64.tar.gz: there is no such archive (etcd 3.6.14, arm64): put" in finding.message
     )
 
 

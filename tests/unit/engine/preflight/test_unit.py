@@ -14,11 +14,10 @@ from etcdctl_remote.desired.host import service
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.preflight.facts import Facts
-from etcdctl_remote.engine.preflight.unit import customised_nodes, lint
+from etcdctl_remote.engine.preflight.unit import can_lint, customised_nodes, lint
 from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.observed.host.findings import CheckResult, Grade
 from etcdctl_remote.remote import host, units
-from etcdctl_remote.remote.fleet import Fleet
 from tests.shells import runs, sh
 
 from .host_facts import certificates, cluster, fresh_facts
@@ -64,13 +63,13 @@ class LintingHost:
         return host.Result(0, self.output.encode(), b"")
 
 
-def lint_findings(fake_host: LintingHost, facts: Facts | None = None) -> list[CheckResult]:
-    return lint(default_cluster(), certificates(), Fleet({"n1": fake_host}), {"n1": facts or fresh_facts()})  # type: ignore[dict-item]
+def lint_finding(fake_host: LintingHost, facts: Facts | None = None) -> CheckResult:
+    return lint(default_cluster(), certificates(), fake_host, facts or fresh_facts())  # type: ignore[arg-type]
 
 
 def test_complete_unit_is_linted_and_passes() -> None:
     fake_host = LintingHost()
-    (finding,) = lint_findings(fake_host)
+    finding = lint_finding(fake_host)
     assert (finding.node, finding.check, finding.result) == ("n1", "unit", Grade.PASS)
     assert b"--name=n1" in fake_host.inputs[0]
     assert b"[Install]" in fake_host.inputs[0]
@@ -78,7 +77,7 @@ def test_complete_unit_is_linted_and_passes() -> None:
 
 def test_ignored_drop_in_line_is_a_warning() -> None:
     line = "/etc/systemd/system/etcd.service.d/z.conf:2: Unknown key 'Foo', ignoring."
-    (finding,) = lint_findings(LintingHost(output=f"{line}\n"))
+    finding = lint_finding(LintingHost(output=f"{line}\n"))
     assert (finding.result, finding.message) == (Grade.WARN, f"systemd ignores lines of a drop-in: {line}")
 
 
@@ -86,7 +85,7 @@ def test_option_unknown_to_an_old_systemd_passes_with_a_note() -> None:
     """On RHEL 8 and Debian 10, etcd runs without these options, and a deploy continues."""
     # The script prints `without LINE` for each line of ours that systemd ignores, and that etcd can do without.
     old = replace(fresh_facts(), systemd=239)
-    (finding,) = lint_findings(
+    finding = lint_finding(
         LintingHost(output="without ProtectClock=true\nwithout ProtectHostname=true\n"), old
     )
     assert finding.result is Grade.PASS
@@ -97,25 +96,25 @@ def test_option_unknown_to_an_old_systemd_passes_with_a_note() -> None:
 
 
 def test_systemd_complaint_fails_with_a_hint() -> None:
-    (finding,) = lint_findings(
+    finding = lint_finding(
         LintingHost(stderr="systemd would ignore Foo=1: Unknown key", status=units.BAD_UNIT)
     )
     assert finding.result is Grade.FAIL
     assert finding.message == (
-        "systemd would ignore Foo=1: Unknown key → fix it under `service` in the inventory "
+        "systemd would ignore Foo=1: Unknown key: fix it under `service` in the inventory "
         "(or in the drop-in file, if systemd names one)"
     )
 
     # A lint that cannot run only warns.
-    (finding,) = lint_findings(LintingHost(stderr="mktemp: Read-only file system", status=1))
+    finding = lint_finding(LintingHost(stderr="mktemp: Read-only file system", status=1))
     assert finding.result is Grade.WARN
     assert "cannot be verified" in finding.message
     assert "Read-only" in finding.message
 
 
 def test_lint_is_skipped_without_systemd() -> None:
-    assert lint_findings(LintingHost(), replace(fresh_facts(), init="init")) == []
-    assert lint_findings(LintingHost(), replace(fresh_facts(), missing_commands=("systemd-analyze",))) == []
+    assert not can_lint(replace(fresh_facts(), init="init"))
+    assert not can_lint(replace(fresh_facts(), missing_commands=("systemd-analyze",)))
 
 
 @pytest.mark.parametrize(

@@ -284,7 +284,7 @@ def test_suggested_inventory_lines_keep_their_indentation() -> None:
     # The lines that the finding about the latency suggests for the inventory.
     lines = ("settings:", "  heartbeat-interval: 200")
     findings = (
-        CheckResult("n1", "latency", Grade.WARN, "far", lines),
+        CheckResult("n1", "latency", Grade.WARN, "far", lines=lines),
         CheckResult("n2", "ssh", Grade.PASS, "in"),
     )
     table_lines = reports.findings_table(findings).text(plain).splitlines()
