@@ -20,6 +20,7 @@ from ..host.unit_state import YOUNG
 from ..member.member_state import Member
 from ..member.own_list import ask_own_list
 from ..state import ClusterState, HostState
+from .journal_lines import last_starts
 from .log_reader import Failure, find_failure
 from .remedies import (
     OURS,
@@ -61,6 +62,9 @@ def read_failure(observed: HostState, host: Host) -> Failure | None:
 
 def failure_in(observed: HostState, journal: Iterable[str]) -> Failure | None:
     """Find why a member fails, in the end of its journal."""
+    journal = list(journal)
+    if _ran_with_former_wal_dir(observed, journal):
+        return None
     unit = observed.unit
     past_startup = unit.running and (unit.active == "active" or (unit.age or 0) >= YOUNG)
     running_at = observed.clock if past_startup else 0.0  # 0: earlier starts count too
@@ -75,6 +79,12 @@ def failure_in(observed: HostState, journal: Iterable[str]) -> Failure | None:
     in_container = isinstance(runner_on(observed), Container | ContainerUnit) or kubelet_retries(observed)
     exited = not unit.running and (in_container or is_started_by_hand(observed))
     return replace(failure, ended=failure.ended or exited)
+
+
+def _ran_with_former_wal_dir(observed: HostState, journal: Iterable[str]) -> bool:
+    """Whether the last start had a `wal-dir` that was taken back since. Its errors are not about the member's own log."""
+    has_wal_dir = observed.wrong_dir or not observed.installed or observed.installed.wal
+    return not has_wal_dir and any(line.fields.get("wal-dir") for line in last_starts(journal)[0])
 
 
 def _own_members(cluster: ClusterSpec, generation: Generation | None, host: Host) -> tuple[Member, ...]:

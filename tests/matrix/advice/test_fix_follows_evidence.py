@@ -67,6 +67,7 @@ def test_an_added_wal_dir_is_taken_back(cluster):
 
     execute(n3, "systemctl stop etcd")
     cluster.edit({"n3": working})
+    assert "`start`" in advice(cluster.lab)  # the panic was about the other log
     attached.run_advised(cluster.lab, "start")
     cluster.await_working()
 

@@ -25,3 +25,14 @@ def test_the_task_for_a_broken_disk_depends_on_the_number_of_members(logged, siz
     fix = str(failure_in(host, [json.dumps({"MESSAGE": logged})]).fix)
     assert f"run `{task}" in fix
     assert ("replace-node" in fix) == (size == 3)
+
+
+@pytest.mark.parametrize(
+    ("then", "now", "counts"), [("/wal", "", False), ("/wal", "/wal", True), ("", "", True)]
+)
+def test_a_panic_with_a_wal_dir_that_was_taken_back_is_no_loss(then, now, counts):
+    host = HostState("n1", installed=UnitConfig(data="/d", wal=now, config="", etcdctl="", endpoint=""))
+    start = json.dumps({"level": "info", "msg": "starting an etcd server", "wal-dir": then})
+    panic = "panic: tocommit(9) is out of range [lastIndex(0)]"
+    failure = failure_in(host, [json.dumps({"MESSAGE": line}) for line in (start, panic)])
+    assert (failure is not None) == counts
