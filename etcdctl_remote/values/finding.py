@@ -69,7 +69,7 @@ class Finding:
 
     code: str
     problem: str
-    """One sentence: the heading."""
+    """One sentence."""
     fix: Fix = NO_FIX
     details: tuple[str, ...] = ()
     """More sentences about the problem."""
@@ -89,6 +89,8 @@ class Finding:
     yields_to: Consequences = frozenset()
     """The findings for which `status` leaves this one out, because they say more."""
     traits: Trait = Trait.NONE
+    label: str = ""
+    """The node whose name stands before the problem, as in `n1: its disk is full`."""
 
     @property
     def node(self) -> str:
@@ -102,11 +104,19 @@ class Finding:
         """Name the node of a finding whose problem is worded to follow that name."""
         return replace(self, problem=f"{node}{joint}{self.problem}", nodes=(node,))
 
+    def on(self, node: str) -> Finding:
+        """Name the node of a finding whose problem is a whole sentence."""
+        return replace(self, label=node, nodes=(node,))
+
+    @property
+    def heading(self) -> str:
+        return f"{self.label}: {self.problem}" if self.label else self.problem
+
     @property
     def description(self) -> Coded:
         """The problem in sentences, without its fix."""
         quotations = "".join(f'\n      "{line}"' for line in self.log)
-        parts = (self.problem, quotations and f"Its log says:{quotations}", *self.details)
+        parts = (self.heading, quotations and f"Its log says:{quotations}", *self.details)
         return Coded(self.code, ". ".join(filter(None, parts)))
 
     @property
@@ -118,12 +128,11 @@ class Finding:
     def sentence(self) -> Coded:
         """All of it as one text, for JSON and for messages."""
         text = f"{self.description}; {self.fix}" if self.fix else self.description
-        unsaid = [f"{clue.label}: {clue.text}" for clue in self.evidence if clue.text not in text]
+        unsaid = [f"{clue.label}: {clue.text}" for clue in self.evidence if not self.states(clue)]
         return Coded(self.code, f"{text}. Seen: {'; '.join(unsaid)}" if unsaid else text)
 
-    def sentence_beside(self, node: str) -> str:
-        """The sentence for a line that names the node already."""
-        return self.sentence.removeprefix(f"{node}: ")
+    def states(self, clue: Clue) -> bool:
+        return clue.text in self.description
 
     def __str__(self) -> str:
         return str(self.sentence)

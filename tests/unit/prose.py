@@ -30,6 +30,7 @@ FIELDS = {
     "unreachable",
     "details",
     "problem",
+    "heading",
     "description",
     "sentence",
 }

@@ -20,12 +20,7 @@ ALLOWED = {
         "message_without_host",
     ): "leaves out the host's name where the host is named beside the message",
     ("errors.py", "_hints"): "folds hints that differ only in an `ssh` or `mkdir` command for their host",
-    (
-        "values/finding.py",
-        "sentence_beside",
-    ): "leaves out the node's name where the line names the node already",
-    ("values/finding.py", "sentence"): "leaves out a clue that the sentence has already",
-    ("features/status/views/findings.py", "evidence"): "leaves out a clue that the heading has already",
+    ("values/finding.py", "states"): "leaves out a clue that the description has already",
     ("features/status/views/findings.py", "_lines"): "lists only the nodes that the heading does not name",
     ("console/run/stage_numbers.py", "_name"): "finds a running stage in the shown plan, to number it",
 }

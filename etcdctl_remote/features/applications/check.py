@@ -113,7 +113,7 @@ def _patroni_warnings(
             warning = Finding(
                 "locks-out", f"Patroni {version} {why}", basis=Basis.INFERRED, layer=Layer.WARNING
             )
-            yield warning.of(host.name, ": ")
+            yield warning.on(host.name)
 
 
 def check_clients(session: Session) -> tuple[list[CheckResult], ClientNeeds | None]:
@@ -138,6 +138,6 @@ def _from_clients(session: Session, members: Sequence[MemberDemands]) -> Iterato
         )
     for name, report in reports.items():
         for finding in report.findings:
-            yield CheckResult(name, "application", Grade.WARN, finding.sentence_beside(name))
+            yield CheckResult(name, "application", Grade.WARN, replace(finding, label="").sentence)
         if not report.findings:
             yield CheckResult(name, "application", Grade.PASS, f"it reaches {join_words(report.reached)}")

@@ -109,7 +109,7 @@ def _findings(host: str, faults: Iterable[tuple[Url | None, Finding]], *, fails:
         backwards = dict.fromkeys(step for _, fault in reversed(group) for step in reversed(fault.fix.steps))
         urls = join_words(url for url, _ in group if url)
         yield replace(
-            first.of(host, ": "),
+            first.on(host),
             fix=Fix(tuple(reversed(backwards))),
             layer=Layer.CONNECTION if fails and first.basis.is_decisive else Layer.WARNING,
             evidence=(*first.evidence, Clue("at", urls)) if urls else first.evidence,

@@ -46,14 +46,14 @@ def _postpone(finding: Finding) -> Finding:
     """Reword advice for after the unfinished run, as repairs are refused until then. Ending that run also turns auth on."""
     if finding.code == "auth-off":
         return replace(finding, fix=run("start").which("ends the unfinished task"))
-    return replace(finding, problem=f"after that: {finding.problem}")
+    return replace(finding, label="", problem=f"after that: {finding.heading}")
 
 
 def _host_faults(cluster: ClusterSpec, state: ClusterState) -> Iterator[Finding]:
     yield from (fault.finding for fault in diagnose(cluster, state) if fault.finding.code == "unreachable")
     for name, host in state.hosts.items():
         if hidden := hidden_data(host):
-            yield hidden.of(name, ": ")
+            yield hidden.on(name)
         elif blockers := obstacles(host):
             finding = blockers[0].of(name, " would not start: ")
             yield _postpone(finding) if finding.has(Trait.MENDED_BY_DEPLOY) else finding

@@ -48,7 +48,7 @@ def _on_hosts(session: Session, state: ClusterState) -> Iterator[Finding]:
     yield from inventory_check.moved_elsewhere(session).values()
     for name, finding in misnamed_nodes(session.cluster, state).items():
         yield replace(finding.of(name), yields_to=consequences([name], "cloned-host"))
-    yield from (finding.of(name, ": ") for name, finding in unguarded_starts(state).items())
+    yield from (finding.on(name) for name, finding in unguarded_starts(state).items())
     for name in session.cluster.leaving if state.has_quorum else ():
         yield Finding("node-leaving", f"{name} has `remove: true`, and is not removed yet", run("deploy"))
 

@@ -84,7 +84,7 @@ def _expired(cluster: ClusterSpec, state: ClusterState, rows: Sequence[StatusRow
     for node in (row.node for row in rows if row.node and (row.cert_days or 0) < 0):
         again = consequences([node], "certificate-expired")  # as the test of the connections finds it
         expired = Finding("certificate-expired", "a certificate has expired", fix, explains=again)
-        yield about_certificates(cluster, state, expired.of(node, ": "))
+        yield about_certificates(cluster, state, expired.on(node))
 
 
 def _of_kinds(faults: Sequence[Diagnosis], *kinds: Fault) -> Iterator[Finding]:

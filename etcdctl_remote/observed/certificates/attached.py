@@ -39,7 +39,7 @@ def findings(survey: Survey) -> Iterator[Finding]:
         }
         for file in by_path.values():
             for flaw in _file_flaws(survey, node, file):
-                finding = restated(flaw, file.path, other_code="needs-repair").of(node, ": ")
+                finding = restated(flaw, file.path, other_code="needs-repair").on(node)
                 finding = replace(finding, topic=file.path, layer=Layer.CONNECTION)
                 if flaw.code == Validity.EXPIRED:
                     finding = replace(

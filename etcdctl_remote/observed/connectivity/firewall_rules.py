@@ -28,7 +28,7 @@ def firewall_causes(blocked: Sequence[Hop], side: Port) -> Iterator[Finding]:
             fix = advise_without_rule(node, _target_end(first).rules.services, sources, first.url.port)
         code = "no-peer-link" if side is Port.PEER else "client-port-closed"
         finding = Finding(code, _describe(node_hops), fix, topic=f"firewall {side}", traits=side.trait)
-        yield replace(finding.of(node, ": "), victims=_victims(node_hops, side))
+        yield replace(finding.on(node), victims=_victims(node_hops, side))
 
 
 def _opening_fixes(hops: Sequence[Hop]) -> dict[str, Fix]:

@@ -84,5 +84,5 @@ def _cause(member: MemberFacts, flag: str, problem: str, fix: str, *, restart: b
         traits |= Trait.NEEDS_RESTART
     if side is Port.CLIENT and not flag.endswith("ca-file"):
         traits |= Trait.BLOCKS_CLIENTS
-    finding = Finding("needs-repair", f"{member.node}: {problem}", edit(member, fix), basis=Basis.CERTAIN)
+    finding = Finding("needs-repair", problem, edit(member, fix), basis=Basis.CERTAIN).on(member.node)
     return at(member, member.setup.flags.get(flag, flag), finding, traits)

@@ -71,11 +71,11 @@ class _Check:
         return self.side is Port.PEER and self.owner.is_proven_with(self.verifier)
 
     def cause(self, problem: str, fix: Fix | str, code: str = "wrong-certificate") -> Finding:
-        heading = f"{self.owner.node}: {self.owner.setup.file(self.flag)} {problem}"
+        problem = f"{self.owner.setup.file(self.flag)} {problem}"
         finding = Finding(
-            code, heading, edit(self.owner, fix, if_ours=run("rotate-certs")), basis=Basis.CERTAIN
+            code, problem, edit(self.owner, fix, if_ours=run("rotate-certs")), basis=Basis.CERTAIN
         )
-        return at(self.owner, self.path, finding, self.side.trait | Trait.CERTIFICATES)
+        return at(self.owner, self.path, finding.on(self.owner.node), self.side.trait | Trait.CERTIFICATES)
 
 
 def certificate_causes(evidence: ConnectionEvidence) -> Iterator[Finding]:
@@ -206,8 +206,9 @@ def _trust_fault(evidence: ConnectionEvidence, check: _Check) -> Finding | None:
         )
         return _without_ca(verifier, side) if needs_ca else None
     if not any(is_ca(ca.certificate) or ca.subject == ca.issuer for ca in trusted):
-        problem = f"{verifier.node}: {verifier.setup.file(flag)} holds no CA, only {name_cas(trusted)}"
-        return _ca_cause(verifier, side, problem, f"put the cluster's CA into {verifier.setup.flags[flag]}")
+        problem = f"{verifier.setup.file(flag)} holds no CA, only {name_cas(trusted)}"
+        fix = f"put the cluster's CA into {verifier.setup.flags[flag]}"
+        return _ca_cause(verifier, side, problem, fix).on(verifier.node)
     problem = f"is signed by {quote_subject(check.chain[-1].issuer)}, "
     if has_namesake(check.chain, trusted):
         problem += f"but the CA of that name in {verifier.setup.file(flag)} has another key"
@@ -252,10 +253,10 @@ def _date_fault(check: _Check) -> Finding | None:
     flag = check.side.flag("trusted-ca-file")
     cas = anchors(check.chain, verifier.certificates(flag))
     if cas and (end := max(ca.not_after for ca in cas)) < now:
-        subject = f"{verifier.node}: the CA in {verifier.setup.file(flag)}"
+        subject = f"the CA in {verifier.setup.file(flag)}"
         problem = f"{subject} expired on {end:%Y-%m-%d %H:%M} UTC, and {clock}"
         fix = _advise_renewal(verifier.setup.flags[flag])
-        return _ca_cause(verifier, check.side, problem, fix, code="certificate-expired")
+        return _ca_cause(verifier, check.side, problem, fix, code="certificate-expired").on(verifier.node)
     return None
 
 

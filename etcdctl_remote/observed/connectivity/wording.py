@@ -48,7 +48,7 @@ class Connectivity:
         """Describe these causes, grouped by node."""
         sentences: dict[str, list[str]] = {}
         for cause in causes:
-            sentences.setdefault(cause.node, []).append(self._merged([cause]).sentence_beside(cause.node))
+            sentences.setdefault(cause.node, []).append(replace(self._merged([cause]), label="").sentence)
         return {node: "; ".join(sentences[node]) for node in sorted(sentences)}
 
     def _merged(self, group: Sequence[Finding]) -> Finding:

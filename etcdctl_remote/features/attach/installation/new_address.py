@@ -85,7 +85,7 @@ class AddressCheck:
             finding = restated(wrong_names(name, file), file.path, other_code="wrong-certificate")
             is_served = file.path == etcd.flags.get("cert-file")
             blocks_clients = is_served and bool(_client_url(etcd, file.missing_addresses))
-            yield _with_consequences(finding.of(name, ": "), blocks_clients=blocks_clients)
+            yield _with_consequences(finding.on(name), blocks_clients=blocks_clients)
 
     def _in_member_list(self, name: str, etcd: FoundEtcd, former: set[str]) -> Iterator[Finding]:
         member = self._listed_member(name)
@@ -95,7 +95,7 @@ class AddressCheck:
         problem = f"the member list still has its peer URL {','.join(member.peer_urls)}, where no other member can reach it"
         details = (f"etcd reads {PEER_URLS} only at its first start",)
         finding = Finding("new-address", problem, self._advise_update(name, member, new_urls), details)
-        yield _with_consequences(finding.of(name, ": "))
+        yield _with_consequences(finding.on(name))
 
     def _advise_update(self, name: str, member: Member, urls: list[str]) -> Fix:
         if member.learner:  # an update would make it a voter, in older versions
@@ -115,7 +115,7 @@ class AddressCheck:
             finding = Finding(
                 "new-address", problem, by_hand(f"replace it with {new}"), topic=_client_url(etcd, [new])
             )
-            yield _with_consequences(finding.of(name, ": "))
+            yield _with_consequences(finding.on(name))
 
 
 def _with_consequences(finding: Finding, *, blocks_clients: bool = False) -> Finding:

@@ -42,7 +42,7 @@ def cause_in(member: HostEvidence) -> Finding | None:
         explains=consequences([member.node], *_SYMPTOMS),
         yields_to=consequences([member.node] if _is_as_deployed(member) else [], "needs-repair"),
     )
-    return finding.of(member.node, ": ")
+    return finding.on(member.node)
 
 
 def stored_alarms(state: ClusterState, members: Iterable[HostEvidence]) -> Iterator[Finding]:

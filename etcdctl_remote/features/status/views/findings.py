@@ -30,14 +30,13 @@ class Block:
 
     @property
     def sentences(self) -> list[str]:
-        return [one_line(text) for text in (self.finding.problem, *self.finding.details)]
+        return [one_line(text) for text in (self.finding.heading, *self.finding.details)]
 
     @property
     def evidence(self) -> list[Clue]:
         """The clues that the problem does not state. They repeat the finding's own lines of the log."""
         clues = self.finding.evidence or (Clue("etcd says", line) for line in self.finding.log)
-        stated = self.finding.description
-        return [clue for clue in clues if clue.label != "differs" or clue.text not in stated]
+        return [clue for clue in clues if clue.label != "differs" or not self.finding.states(clue)]
 
 
 @dataclass(frozen=True)
