@@ -29,13 +29,17 @@ class Resolver:
             return name
         expires, _ = self.answers.get(name, (None, set()))
         if expires is None or time.monotonic() > expires:
-            command = Command(
-                scripts.load("preflight/resolve"), (name,), f"resolve {name}", root=False, writes=False
-            )
-            addresses = set(filter(is_ip_address, host.run(command).text.split()))
+            addresses = resolve(host, name)
             lifetime = CACHE_SECONDS if addresses else FAILURE_CACHE_SECONDS
             self.answers[name] = (time.monotonic() + lifetime, addresses)
         _, addresses = self.answers[name]
         if not addresses:
             raise OSError(errno.EHOSTUNREACH, f"{name} does not resolve")
         return name if len(addresses) > 1 else next(iter(addresses))
+
+
+def resolve(host: Host, *names: str) -> set[str]:
+    """Return the addresses that a host finds for these names."""
+    about = f"resolve {', '.join(names)}"
+    command = Command(scripts.load("preflight/resolve"), names, about, root=False, writes=False)
+    return set(filter(is_ip_address, host.run(command).text.split()))

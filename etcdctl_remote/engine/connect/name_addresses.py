@@ -15,6 +15,7 @@ from ...desired.inventory import value_checks
 from ...errors import Problem, UsageError
 from ...pki.profiles import Kind, split_names
 from ...remote.host import Command, Host
+from ...remote.resolver import resolve
 from ..preflight.names import addresses
 from ..session.session import Session
 
@@ -66,13 +67,9 @@ def _find_address(session: Session, former: Mapping[str, str], host: Host) -> st
 
 
 def _resolved_by_others(session: Session, host: Host, name: str) -> set[str]:
-    about = f"resolve {name}"
-    command = Command(
-        scripts.load("preflight/resolve"), (name,), about=about, writes=False, root=False, timeout=10
-    )
     others = {node: other for node, other in session.fleet.hosts.items() if node != host.name}
-    answers, _ = session.fleet.ask(others, lambda other: other.run(command).text, about)
-    return _parse_addresses(line for text in answers.values() for line in text.splitlines())
+    answers, _ = session.fleet.ask(others, lambda other: resolve(other, name), f"resolve {name}")
+    return _parse_addresses(address for answer in answers.values() for address in answer)
 
 
 def _parse_addresses(lines: Iterable[str]) -> set[str]:

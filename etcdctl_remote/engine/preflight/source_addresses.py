@@ -9,16 +9,17 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 
 from ... import scripts
-from ...errors import Problem
 from ...observed.connectivity import sockets
 from ...observed.connectivity.connections import Connection
 from ...observed.connectivity.sockets import Socket, Source, as_address
 from ...pki.generation import Generation
 from ...pki.profiles import Address, Kind
+from ...remote import resolver
 from ...remote.fleet import HOSTS, Fleet
 from ...remote.host import Command, Host
 from .facts import Facts
 from .latency import Trips, round_trips
+from .names import addresses
 
 Sources = Mapping[tuple[str, str], Source]
 """By dialler and acceptor: the dialler's address as the acceptor sees it."""
@@ -60,24 +61,23 @@ def _drop_stale(table: Collection[Socket], facts: Facts) -> list[Socket]:
     return [row for row in table if row.local.address in host_addresses or row.local.address.is_loopback]
 
 
-def _target_addresses(conn: Connection, facts: Mapping[str, Facts]) -> set[Address]:
+def _target_addresses(conn: Connection, facts: Mapping[str, Facts]) -> frozenset[Address]:
     """Return the addresses that the dialler's table may show as the far end of this connection."""
-    resolved = facts[conn.source].names.get(conn.host, (conn.host,))  # an IP address stands for itself
-    return {address for text in resolved if (address := as_address(text))}
+    return addresses(facts[conn.source].names.get(conn.host, (conn.host,)))  # an IP address stands for itself
 
 
 def sources(
     port: int,
     opened: Sequence[Connection],
     tables: Mapping[str, Collection[Socket]],
-    addresses: Callable[[Connection], Collection[Address]],
+    addresses_of: Callable[[Connection], Collection[Address]],
 ) -> dict[tuple[str, str], Source]:
-    """Join the dialler's table with the acceptor's, for each connection. `addresses` gives those of its acceptor."""
+    """Join the dialler's table with the acceptor's, for each connection. `addresses_of` gives those of its acceptor."""
     local_ends = {
         conn: {
             entry.local
             for entry in tables.get(conn.source, ())
-            if entry.remote.port == port and entry.remote.address in addresses(conn)
+            if entry.remote.port == port and entry.remote.address in addresses_of(conn)
         }
         for conn in opened
     }
@@ -105,21 +105,7 @@ def resolve(
             names_by_acceptor.setdefault(acceptor, set()).update(dns)
 
     def ask(host: Host) -> frozenset[Address]:
-        names = tuple(sorted(names_by_acceptor[host.name]))
-        command = Command(
-            scripts.load("preflight/resolve"),
-            names,
-            about="resolve names",
-            root=False,
-            writes=False,
-            timeout=10,
-        )
-        lines = host.run(command).text.splitlines()
-        first_words = [line.split()[0] for line in lines if line.split()]
-        return frozenset(filter(None, map(as_address, first_words)))
+        return addresses(resolver.resolve(host, *sorted(names_by_acceptor[host.name])))
 
-    try:
-        answers = fleet.spread({name: hosts[name] for name in names_by_acceptor}, ask)
-    except Problem:
-        return {}
+    answers = fleet.spread({name: hosts[name] for name in names_by_acceptor}, ask)
     return {name: answer for name, answer in answers.items() if isinstance(answer, frozenset)}

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from ... import scripts
 from ...observed.certificates.verification import Bundle
 from ...observed.connectivity import firewall, routes
 from ...observed.connectivity.attempt import BLOCKED, Destination, Reach, opens_for_etcd
@@ -15,7 +14,8 @@ from ...observed.connectivity.setup import Port, Url
 from ...observed.host.owners_files import ROOT, Reader
 from ...pki.profiles import Address
 from ...remote.fleet import Fleet
-from ...remote.host import Command, Host
+from ...remote.host import Host
+from ...remote.resolver import resolve
 from ...remote.runners import MissingRunner
 from ...values.basis import Basis
 from ...values.finding import Finding
@@ -129,10 +129,7 @@ class ApplicationHost:
 
     def _resolves_slowly(self, name: str) -> bool:
         """Resolve the name again: if a name server is down, `routes.ask` gives up before the resolver does."""
-        command = Command(
-            scripts.load("preflight/resolve"), (name,), "look up a name", root=False, writes=False
-        )
-        return bool(self.host.run(command).text.strip())
+        return bool(resolve(self.host, name))
 
 
 @dataclass(frozen=True)
