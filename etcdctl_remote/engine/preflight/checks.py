@@ -122,26 +122,19 @@ def refuse_failing(
     generation: Generation,
     fleet: Fleet,
     scope: Scope = Scope(),
-    cleared: Collection[str] = (),
     leaving: Collection[str] = (),
 ) -> tuple[CheckResult, ...]:
     """Run the checks that can forbid a deploy; Refused lists every failure of every node at once.
 
-    A caller may turn off `scope.network` if healthy members prove that it works. The data check is ignored for
-    `cleared` nodes, whose data is about to be moved aside. For nodes that are `leaving`, only the network check counts.
+    A caller may turn off `scope.network` if healthy members prove that it works.
+    For nodes that are `leaving`, only the network check counts.
     """
     findings = run(cluster, generation, fleet, scope)
-    failures = [
-        finding
-        for finding in findings
-        if finding.result is Grade.FAIL
-        and finding.check not in scope.ignored.get(finding.node, ())
-        and not _is_ignored(finding, cleared, leaving)
-    ]
-    if failures:
-        by_node: dict[str, list[str]] = {}
-        for finding in failures:
+    by_node: dict[str, list[str]] = {}
+    for finding in findings:
+        if finding.result is Grade.FAIL and not _is_ignored(finding, scope, leaving):
             by_node.setdefault(finding.node, []).append(f"{finding.check}: {finding.message}")
+    if by_node:
         raise mark_unchanged(
             Refused(
                 f"{cluster.name} cannot be deployed because host checks failed",
@@ -152,13 +145,10 @@ def refuse_failing(
     return findings
 
 
-def _is_ignored(failure: CheckResult, cleared: Collection[str], leaving: Collection[str]) -> bool:
-    """Whether a failed check does not forbid the deploy; see `refuse_failing`."""
-    if failure.check == RECORDED:  # sudo logs its input; a plan that uploads keys checks that itself
-        return True
-    if failure.check == "data" and failure.node in cleared:
-        return True
-    return failure.node in leaving and failure.check != NETWORK
+def _is_ignored(failure: CheckResult, scope: Scope, leaving: Collection[str]) -> bool:
+    # If sudo logs its input, a plan that uploads keys refuses by itself.
+    ignored = (RECORDED, *scope.ignored.get(failure.node, ()))
+    return failure.check in ignored or (failure.node in leaving and failure.check != NETWORK)
 
 
 def _with_firewalls(fleet: Fleet, facts: Mapping[str, Facts], trials: Iterable[Trial]) -> dict[str, Facts]:

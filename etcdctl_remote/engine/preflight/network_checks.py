@@ -127,11 +127,7 @@ def _opening_fixes(
 
 
 def _host_rules(cluster: ClusterSpec, facts: Mapping[str, Facts], name: str) -> HostRules:
-    host_facts = facts.get(name)
-    address = cluster.node(name).bind_address
-    if host_facts is None:
-        return HostRules(name, address)
-    return HostRules(name, address, host_facts.rules)
+    return HostRules(name, cluster.node(name).bind_address, facts.get(name, Facts(name)).rules)
 
 
 # -- the wrong end ---------------------------------------------------------------------------

@@ -45,14 +45,10 @@ def _reliable_causes(session: Session, state: ClusterState, test: Connectivity) 
 def _finding(test: Connectivity, cause: Finding) -> CheckResult:
     """Grade a cause. A fault of the client port may be intended, so it only warns, unless the member lets no client in."""
     is_fatal = cause.basis.is_decisive and cause.has(Trait.PEER_PORT | Trait.BLOCKS_CLIENTS)
-    side = Port.PEER if cause.has(Trait.PEER_PORT) else Port.CLIENT
-    return _port_finding(
-        cause.node, side, Grade.FAIL if is_fatal else Grade.WARN, test.by_node([cause])[cause.node]
+    check = "peers" if cause.has(Trait.PEER_PORT) else "clients"
+    return CheckResult(
+        cause.node, check, Grade.FAIL if is_fatal else Grade.WARN, test.by_node([cause])[cause.node]
     )
-
-
-def _port_finding(node: str, side: Port, grade: Grade, message: str) -> CheckResult:
-    return CheckResult(node, "peers" if side is Port.PEER else "clients", grade, message)
 
 
 def _member_findings(
@@ -91,4 +87,5 @@ def _connection_findings(test: Connectivity, with_cause: set[str]) -> Iterator[C
             f"{attempt.path.url} from {attempt.path.source}: {attempt.result}"
             for attempt in failed or attempts
         )
-        yield _port_finding(name, side, Grade.WARN if failed else Grade.PASS, message)
+        check = "peers" if side is Port.PEER else "clients"
+        yield CheckResult(name, check, Grade.WARN if failed else Grade.PASS, message)

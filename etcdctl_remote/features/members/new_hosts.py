@@ -130,6 +130,7 @@ def run_preflight(
         desired.cluster, nodes=tuple(node for node in desired.cluster.nodes if node.name in fleet.hosts)
     )
     with_misplaced_data = [name for name, host in state.serving.items() if not in_place(cluster, host)]
+    cleared = (*turnover.leaving, *with_misplaced_data) if turnover.leaving else ()
     download_sizes = {
         step.host: state.largest_database for step in plan.steps if isinstance(step, JoinAsLearner)
     }
@@ -142,9 +143,9 @@ def run_preflight(
             checks.Scope(
                 units=unit.customised_nodes(cluster, turnover.joining),
                 joining=download_sizes,
+                ignored=dict.fromkeys(cleared, ("data",)),
                 skips=session.ui.skips,
             ),
-            cleared=(*turnover.leaving, *with_misplaced_data) if turnover.leaving else (),
             leaving={*turnover.leaving, *down} - set(turnover.joining),
         )
     apply.check_signable(session, desired)

@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...values import untrusted
+from ..state import HostState
 
 TICKS = 100
 """Ticks a second in /proc/PID/stat (USER_HZ). The same on every machine that etcd is built for."""
@@ -19,30 +20,22 @@ _MICROSECONDS = 1_000_000
 _SHUTDOWN_TARGET = re.compile(r"\b((?:soft-)?reboot|halt|poweroff|kexec|shutdown)\.target\b")
 
 
-@dataclass(frozen=True)
-class HostActivity:
-    """What else happens on a host. `HostState` has fields of the same names, and documents them."""
-
-    booted: float | None = None
-    halting: str = ""
-    packaging: str = ""
-    up: float | None = None
-    systemd: int = 0
-    selinux: bool = False
-
-
-def read_activity(lines: Iterable[str]) -> HostActivity:
-    """Read the `KEY=value` lines that `scripts/lib/host_activity.sh` prints. What cannot be read is unknown."""
+def with_activity(host: HostState, lines: Iterable[str]) -> HostState:
+    """Add the `KEY=value` lines that `scripts/lib/host_activity.sh` prints. What cannot be read is unknown."""
     facts: dict[str, list[str]] = {}
     for line in lines:
         key, _, value = line.partition("=")
         facts.setdefault(key, []).append(value)
-    halting = untrusted.line(_describe_shutdown(facts))
-    packaging = untrusted.line("; ".join(_holders(facts)))
     release = re.match(r"[0-9]{1,4}", _first(facts, "Version"))  # systemd's major version
-    up = _seconds(_first(facts, "uptime"))
-    systemd = int(release[0]) if release else 0
-    return HostActivity(_boot_age(facts), halting, packaging, up, systemd, selinux="selinux" in facts)
+    return replace(
+        host,
+        booted=_boot_age(facts),
+        halting=untrusted.line(_describe_shutdown(facts)),
+        packaging=untrusted.line("; ".join(_holders(facts))),
+        up=_seconds(_first(facts, "uptime")),
+        systemd=int(release[0]) if release else 0,
+        selinux="selinux" in facts,
+    )
 
 
 def since(lines: Iterable[str], start: str) -> float | None:

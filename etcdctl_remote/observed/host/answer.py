@@ -23,7 +23,7 @@ from ..data.location import DataLocation, directories_in, find_real_data, former
 from ..diagnosis.next_start import read_next_start
 from ..member import etcdctl
 from ..state import HostState
-from .activity import read_activity, since
+from .activity import since, with_activity
 from .disk import disk, inodes, mounts
 from .file_state import Marker, PathState
 from .foreign import foreign
@@ -38,8 +38,7 @@ def parse(node: str, output: str) -> HostState:
     Never raises: what is missing or cannot be read is unknown, which is not the same as absent.
     """
     answer = sections(output)
-    activity = read_activity(answer.get("around", []))  # its fields have the names of `HostState`'s
-    state = replace(basics(node, answer), **vars(activity))
+    state = with_activity(basics(node, answer), answer.get("around", []))
     state = _with_installation(state, answer)
     state = _with_surroundings(state, answer)
     return with_answers(state, answer)

@@ -21,7 +21,7 @@ from etcdctl_remote.etcd.api.gateway import Gateway
 from etcdctl_remote.features.certificates.report_rows import judge
 from etcdctl_remote.observed.certificates import on_node
 from etcdctl_remote.observed.certificates.on_node import File
-from etcdctl_remote.observed.host.activity import read_activity
+from etcdctl_remote.observed.host.activity import with_activity
 from etcdctl_remote.observed.host.answer import parse
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.host.unit_state import UnitState
@@ -210,7 +210,9 @@ def test_repeated_section_is_ignored() -> None:
     )
 )
 def test_garbled_host_activity_gives_only_one_line_values(lines: list[str]) -> None:
-    assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(read_activity(lines))))
+    assert all(
+        map(untrusted_input.is_one_line, untrusted_input.texts_in(with_activity(HostState("n1"), lines)))
+    )
 
 
 @untrusted_input.few_examples

@@ -13,8 +13,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdctl_remote import scripts
-from etcdctl_remote.observed.host.activity import HostActivity, read_activity
+from etcdctl_remote.observed.host.activity import with_activity
 from etcdctl_remote.observed.host.answer import parse
+from etcdctl_remote.observed.state import HostState
 from tests.shells import runs, sh
 
 pytestmark = runs()
@@ -43,14 +44,14 @@ USERSPACE_START = "UserspaceTimestampMonotonic={usec}"
 def test_uptime_is_computed_for_machines_and_containers(
     up: str, ticks: str, usec: str, booted: float | None
 ) -> None:
-    activity = read_activity(
-        [f"uptime={up}", STAT.format(ticks=ticks or "x"), USERSPACE_START.format(usec=usec)]
+    activity = with_activity(
+        HostState("n1"), [f"uptime={up}", STAT.format(ticks=ticks or "x"), USERSPACE_START.format(usec=usec)]
     )
     assert activity.booted == (None if booted is None else pytest.approx(booted))
 
 
 def test_missing_activity_output_means_unknown() -> None:
-    assert read_activity([]) == HostActivity(booted=None, halting="", packaging="")
+    assert with_activity(HostState("n1"), []) == HostState("n1", booted=None, halting="", packaging="")
     assert parse("n1", "\n@@end\n").booted is None
 
 
@@ -82,7 +83,7 @@ def test_missing_activity_output_means_unknown() -> None:
     ],
 )
 def test_pending_shutdown_is_detected(lines: list[str], halting: str) -> None:
-    assert read_activity(lines).halting == halting
+    assert with_activity(HostState("n1"), lines).halting == halting
 
 
 def test_holders_of_package_manager_locks_are_named() -> None:
@@ -94,14 +95,19 @@ def test_holders_of_package_manager_locks_are_named() -> None:
         f"lock={database_lock}|-1|",  # the holder is unknown
         "pid=/run/dnf.pid|9|sshd",  # a stale file: another program has that ID by now
     ]
-    assert read_activity(lines).packaging == (
+    assert with_activity(HostState("n1"), lines).packaging == (
         f"apt-get (process 77) holds {frontend_lock}; dpkg (process 78) holds {database_lock}; "
         f"an unknown process holds {database_lock}"
     )
 
-    both = read_activity([f"lock={frontend_lock}|77|aptitude", f"lock={database_lock}|77|aptitude"])
+    both = with_activity(
+        HostState("n1"), [f"lock={frontend_lock}|77|aptitude", f"lock={database_lock}|77|aptitude"]
+    )
     assert both.packaging == f"aptitude (process 77) holds {frontend_lock} and {database_lock}"
-    assert read_activity(["pid=/run/dnf.pid|9|dnf"]).packaging == "dnf (process 9) holds /run/dnf.pid"
+    assert (
+        with_activity(HostState("n1"), ["pid=/run/dnf.pid|9|dnf"]).packaging
+        == "dnf (process 9) holds /run/dnf.pid"
+    )
     assert parse("n1", f"\n@@around\nlock={frontend_lock}|77|apt-get\n").packaging.startswith("apt-get")
 
 
@@ -110,7 +116,7 @@ def test_holders_of_package_manager_locks_are_named() -> None:
     st.text(),
 )
 def test_any_activity_output_is_parsed_without_an_exception(keys: list[str], value: str) -> None:
-    assert isinstance(read_activity([f"{key}={value}" for key in keys]), HostActivity)
+    assert isinstance(with_activity(HostState("n1"), [f"{key}={value}" for key in keys]), HostState)
 
 
 # -- the shell -------------------------------------------------------------------------------
@@ -182,6 +188,6 @@ def test_script_reports_this_machines_uptime() -> None:
         sh(scripts.load("lib/host_activity") + "host_activity"), capture_output=True, text=True, check=False
     )
     up = float(Path("/proc/uptime").read_text(encoding="ascii").split()[0])
-    booted = read_activity(process.stdout.splitlines()).booted
+    booted = with_activity(HostState("n1"), process.stdout.splitlines()).booted
     assert booted is not None
     assert 0 <= booted <= up
