@@ -27,7 +27,7 @@ from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.member import answers, etcdctl
 from etcdctl_remote.observed.member.member_state import Member, Served, Wire
-from etcdctl_remote.observed.state import Data
+from etcdctl_remote.observed.state import Data, HostState
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.values import untrusted
 from tests.unit import untrusted_input

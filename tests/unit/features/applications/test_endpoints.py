@@ -33,7 +33,7 @@ class RefusingHost:
 
     def run(self, command, check=True):
         # A name that the first look-up misses is looked up again on its own. Only that finds `slow.example`.
-        if command.about == "look up a name":
+        if command.about.startswith("resolve "):
             return command_result("10.0.0.1 STREAM" if command.args == ("slow.example",) else "")
         # Each line has a name, its address, and this host's source address for it.
         routes = "".join(f"{name} {address} 10.0.0.21\n" for name, address in ADDRESS_BY_NAME.items())
