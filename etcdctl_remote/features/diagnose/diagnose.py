@@ -30,7 +30,7 @@ from ..status.stop_signals import find_told_to_stop, read_recent_logs
 from ..status.write_trial import write_faults
 from .evidence import Evidence, MemberEvidence, Samples
 from .outages import with_outages, with_stop_signals
-from .rules import CauseKind, FoundCause, Sign, causes
+from .rules import FoundCause, causes
 from .timeline import Moment, timeline
 
 T = TypeVar("T")
@@ -40,7 +40,6 @@ DEADLINE = 10.0
 """Seconds for all answers. What comes later is reported as not seen."""
 SKEW = 2.0
 """Seconds by which a host's clock must differ from ours before the times in its log are corrected."""
-NO_WRITES = CauseKind("no-writes", "a member that takes no writes")
 _METRICS: dict[str, tuple[str, ...]] = {
     "sync_seconds": ("etcd_disk_wal_fsync_duration_seconds_sum",),
     "syncs": ("etcd_disk_wal_fsync_duration_seconds_count",),
@@ -111,16 +110,12 @@ def diagnose(session: Session, since: int) -> Findings:
     )
     evidence = Evidence(session.cluster, members, time.time() - since, time.time())
     gaps += _grouped_gaps(evidence, down)
-    found_causes = with_outages(session.cluster, state, [*_failed_writes(session, state), *causes(evidence)])
+    # Only after the samples, which would otherwise measure the test writes.
+    no_writes = [FoundCause("a member that takes no writes", fault) for fault in write_faults(session, state)]
+    found_causes = with_outages(session.cluster, state, [*no_writes, *causes(evidence)])
     told_to_stop = await_result("the signals that etcd received", finding_signals, otherwise=[])
     found_causes = with_stop_signals(found_causes, told_to_stop)
     return Findings(evidence, tuple(timeline(evidence)), tuple(found_causes), tuple(gaps), down)
-
-
-def _failed_writes(session: Session, state: ClusterState) -> Iterator[FoundCause]:
-    """Test writes through the members. Call this after the samples, which would otherwise measure the test writes."""
-    for fault in write_faults(session, state):
-        yield FoundCause(NO_WRITES, fault.node, Sign(fault.description, str(fault.fix)))
 
 
 def _sample_hosts(session: Session, host: Host) -> Samples:

@@ -6,6 +6,7 @@ The advice is left to `status`, which also knows the certificates and any unfini
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
 from ...observed.diagnosis.faults import member_of_row
@@ -16,18 +17,19 @@ from ...observed.member.alarms import active_alarms
 from ...observed.rows import outside_code, rows
 from ...observed.state import ClusterState
 from ...values.finding import Finding
+from ...values.fix import see, steps, when
 from ...values.quantities import pluralize
-from .rules import CauseKind, FoundCause, Sign
+from .rules import FoundCause
 
-STOPPED = CauseKind("stopped", "a stopped member")
-CRASHING = CauseKind("crashing", "a member that crashes")
-TOLD_TO_STOP = CauseKind("told-to-stop", "a member that is told to stop")
-FIRST_IDENTITY = CauseKind("first-identity", "an etcd outside the cluster")
-UNREACHABLE = CauseKind("unreachable", "an unreachable host")
-ALARM = CauseKind("alarm", "an alarm")
-NO_QUORUM = CauseKind("no-quorum", "a member without a quorum")
-NO_RESPONSE = CauseKind("no-response", "a member that does not respond")
-SYMPTOMS = (NO_QUORUM, NO_RESPONSE)
+TITLES = {
+    "stopped": "a stopped member",
+    "crashing": "a member that crashes",
+    "first-identity": "an etcd outside the cluster",
+    "unreachable": "an unreachable host",
+    "no-quorum": "a member without a quorum",
+    "no-response": "a member that does not respond",
+}
+SYMPTOMS = ("no-quorum", "no-response")
 """The outages that may only be the effect of another cause, and so are listed after those."""
 
 
@@ -38,21 +40,18 @@ def with_outages(cluster: ClusterSpec, state: ClusterState, slow: Sequence[Found
     """
     outages = list(_outages(cluster, state))
     return [
-        *(cause for cause in outages if cause.rule not in SYMPTOMS),
-        *(cause for cause in slow if cause.sign.ended_at is None),
-        *(cause for cause in outages if cause.rule in SYMPTOMS),
-        *(cause for cause in slow if cause.sign.ended_at is not None),
+        *(cause for cause in outages if cause.finding.code not in SYMPTOMS),
+        *(cause for cause in slow if cause.ended_at is None),
+        *(cause for cause in outages if cause.finding.code in SYMPTOMS),
+        *(cause for cause in slow if cause.ended_at is not None),
     ]
 
 
 def with_stop_signals(causes: Sequence[FoundCause], told_to_stop: Sequence[Finding]) -> list[FoundCause]:
-    """List first the members that a signal told to stop. Drop `CRASHING` for them: systemd counts both restarts alike."""
-    stopped = {finding.node for finding in told_to_stop}
-    first = (
-        FoundCause(TOLD_TO_STOP, each.node, Sign(each.description, str(each.fix))) for each in told_to_stop
-    )
-    others = (cause for cause in causes if not (cause.node in stopped and cause.rule is CRASHING))
-    return [*first, *others]
+    """List first the members that a signal told to stop. They do not crash, but systemd counts both restarts alike."""
+    mistaken = {(finding.node, "crashing") for finding in told_to_stop}
+    others = (cause for cause in causes if (cause.finding.node, cause.finding.code) not in mistaken)
+    return [*(FoundCause("a member that is told to stop", finding) for finding in told_to_stop), *others]
 
 
 def _outages(cluster: ClusterSpec, state: ClusterState) -> Iterator[FoundCause]:
@@ -60,32 +59,34 @@ def _outages(cluster: ClusterSpec, state: ClusterState) -> Iterator[FoundCause]:
     for row in members:
         # A node that has not joined yet is no outage.
         joined = member_of_row(state, row) or not state.members or (row.node in state.installed)
-        if row.node and joined and (outage := _outage(state, row)):
-            cause, description = outage
-            how_to_start = wording_of(cluster, state).start(row.node)
-            advice = f"; if it was only stopped, {how_to_start}" if cause is STOPPED else ""
-            yield FoundCause(cause, row.node, Sign(description, f"`status` says why, and what to do{advice}"))
+        if row.node and joined and (outage := _outage(cluster, state, row)):
+            fix = steps(see("status").which("says why, and what to do"), outage.fix)
+            yield FoundCause(TITLES[outage.code], replace(outage, fix=fix, nodes=(row.node,)))
     for alarm in active_alarms(state, members):
-        yield FoundCause(ALARM, alarm.who, Sign(f"{alarm.kind} is active", alarm.advice))
+        yield FoundCause("an alarm", replace(alarm.finding, nodes=(alarm.who,)))
 
 
-def _outage(state: ClusterState, row: StatusRow) -> tuple[CauseKind, str] | None:
+def _outage(cluster: ClusterSpec, state: ClusterState, row: StatusRow) -> Finding | None:
     host = state.hosts.get(row.name)
     if outside_code(state, row.name) == "not-a-member":  # a proxy
         return None
     if row.role == "outside":
-        return FIRST_IDENTITY, row.error
+        return Finding("first-identity", row.error)
     if host is None:
-        return UNREACHABLE, row.error
+        return Finding("unreachable", row.error)
     if _is_crashing(host.unit):
         times = pluralize(host.unit.crashes, "time")
-        return CRASHING, f"etcd has failed, and systemd has restarted it {times}"
+        return Finding("crashing", f"etcd has failed, and systemd has restarted it {times}")
     if not host.unit.running:
-        return STOPPED, row.error
+        return Finding(
+            "stopped", row.error, when("if it was only stopped", wording_of(cluster, state).start(row.name))
+        )
     if host.health.lacks_leader:
-        return NO_QUORUM, "it has no leader: it does not reach a majority of the voters, and takes no writes"
+        return Finding(
+            "no-quorum", "it has no leader: it does not reach a majority of the voters, and takes no writes"
+        )
     if host.health.stalled:
-        return NO_RESPONSE, row.error or host.members_error
+        return Finding("no-response", row.error or host.members_error)
     return None
 
 

@@ -11,12 +11,15 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from itertools import product
 
 from ...desired.inventory.abilities import is_managed
 from ...engine.preflight import latency
 from ...observed.data import wal_size
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...values import untrusted
+from ...values.finding import Finding
+from ...values.fix import Fix, see, steps
 from ...values.quantities import pluralize, seconds, size
 from ..status import rejections as rejected_clients
 from ..status.log_events import SLOW, EventKind, LogEvent
@@ -34,7 +37,7 @@ class Sign:
     """The numbers that show a cause, and what helps."""
 
     numbers: str
-    help: str
+    help: Fix | str
     ended_at: float | None = None  # when the cause was last seen; None if it still lasts
 
 
@@ -90,7 +93,7 @@ def busy_neighbour(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]
 
 def paused_process(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     if member.frozen or member.host["stopped"]:
-        yield Sign("its process is stopped or frozen now", "`status` shows how to continue it")
+        yield Sign("its process is stopped or frozen now", see("status").which("shows how to continue it"))
     help = "a VM snapshot or migration does that, or a signal: do those to one member at a time, and never to the leader"
     for absence in absences(member, evidence):
         if not absence.running and absence.ended < evidence.now:
@@ -195,7 +198,7 @@ def client_rejected(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign
         described = "; ".join(client.describe(evidence.now) for client in clients)
         lasts = any(client.goes_on(evidence.now) for client in clients)
         ended_at = None if lasts else max(client.last.at for client in clients)
-        yield Sign(f"it {described}", str(clients[0].fix), ended_at)
+        yield Sign(f"it {described}", clients[0].fix, ended_at)
 
 
 def large_log(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
@@ -264,15 +267,11 @@ def _pressure(member: MemberEvidence, resource: str) -> str:
 
 
 @dataclass(frozen=True)
-class CauseKind:
-    code: str
-    title: str
-
-
-@dataclass(frozen=True)
-class Rule(CauseKind):
+class Rule:
     """A cause of slowness, and the function that finds its signs."""
 
+    code: str
+    title: str
     signs: Callable[[MemberEvidence, Evidence], Iterator[Sign]]
     explained_by: tuple[str, ...] = ()
     """The earlier rules whose cause, on the same host and at the same time, would give the same signs."""
@@ -297,30 +296,29 @@ RULES = (
 
 @dataclass(frozen=True)
 class FoundCause:
-    """A finding: what a rule saw on one node."""
+    """A finding on one node, the kind of cause that it is, and when it has ended. None: it still lasts."""
 
-    rule: CauseKind
-    node: str
-    sign: Sign
+    title: str
+    finding: Finding
+    ended_at: float | None = None
 
 
 def causes(evidence: Evidence) -> list[FoundCause]:
     """Apply every rule to every member, and keep its latest sign that no earlier rule explains. The latest come first."""
 
-    def when(sign: Sign) -> float:
+    def last_seen(sign: Sign | FoundCause) -> float:
         return evidence.now if sign.ended_at is None else sign.ended_at
 
-    findings: list[FoundCause] = []
-    for rule in RULES:
-        for member in evidence.members:
-            explained_at = [
-                when(cause.sign)
-                for cause in findings
-                if cause.node == member.node and cause.rule.code in rule.explained_by
-            ]
-            signs = rule.signs(member, evidence)
-            if unexplained := [
-                sign for sign in signs if all(abs(when(sign) - at) > SAME_TIME for at in explained_at)
-            ]:
-                findings.append(FoundCause(rule, member.node, max(unexplained, key=when)))
-    return sorted(findings, key=lambda cause: -when(cause.sign))
+    found: dict[tuple[str, str], FoundCause] = {}  # by code and node
+    for rule, member in product(RULES, evidence.members):
+        explained_at = [
+            last_seen(cause) for code in rule.explained_by if (cause := found.get((code, member.node)))
+        ]
+        signs = rule.signs(member, evidence)
+        unexplained = (
+            sign for sign in signs if all(abs(last_seen(sign) - at) > SAME_TIME for at in explained_at)
+        )
+        if sign := max(unexplained, key=last_seen, default=None):
+            finding = Finding(rule.code, sign.numbers, steps(sign.help), nodes=(member.node,))
+            found[rule.code, member.node] = FoundCause(rule.title, finding, sign.ended_at)
+    return sorted(found.values(), key=lambda cause: -last_seen(cause))

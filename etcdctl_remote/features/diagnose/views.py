@@ -43,12 +43,12 @@ class DiagnosisView:
     def _causes(self, paint: Paint) -> Iterator[str]:
         evidence = self.findings.evidence
         for cause in self.findings.causes:
-            sign = cause.sign  # the measurement that shows the cause; `ended_at` is None while it lasts
-            when = "now" if sign.ended_at is None else f"until {_span(evidence.now - sign.ended_at)} ago"
+            finding = cause.finding
+            when = "now" if cause.ended_at is None else f"until {_span(evidence.now - cause.ended_at)} ago"
             head = paint(
-                f"{cause.node}: {cause.rule.title}, {when}", "red" if sign.ended_at is None else "yellow"
+                f"{finding.node}: {cause.title}, {when}", "red" if cause.ended_at is None else "yellow"
             )
-            yield f"{head}\n  {one_line(sign.numbers)}\n  → {one_line(sign.help)}"
+            yield f"{head}\n  {one_line(finding.description)}\n  → {one_line(str(finding.fix))}"
         if not self.findings.causes:
             nodes = ", ".join(member.node for member in evidence.members)
             yield (
@@ -72,12 +72,12 @@ def document(findings: Findings) -> dict[str, object]:
     return {
         "findings": [
             {
-                "code": cause.rule.code,
-                "node": cause.node,
-                "cause": cause.rule.title,
-                "evidence": cause.sign.numbers,
-                "help": cause.sign.help,
-                "until": cause.sign.ended_at and _time(cause.sign.ended_at).isoformat(timespec="seconds"),
+                "code": cause.finding.code,
+                "node": cause.finding.node,
+                "cause": cause.title,
+                "evidence": cause.finding.description,
+                "help": str(cause.finding.fix),
+                "until": cause.ended_at and _time(cause.ended_at).isoformat(timespec="seconds"),
             }
             for cause in findings.causes
         ],

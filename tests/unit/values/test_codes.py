@@ -60,7 +60,9 @@ schedule-failed, schedule-incomplete, security-holes, serves-alone, several-clus
 node-leaving, renewal-left, separate-changes, spare-in-use, start-unguarded,
 store-missing, store-not-shared, store-outdated, tls-differs, told-to-stop, too-few-voters, too-slow, unhealthy,
 unit-disabled, unknown-data, unknown-version, unreachable, upgrade-unfinished, v2-clients, v2-keys,
-version-change-unfinished, wrong-certificate, wrong-data, wrong-member-list, wrong-name
+version-change-unfinished, wrong-certificate, wrong-data, wrong-member-list, wrong-name,
+bad-link, busy-neighbour, cpu-limit, crashing, large-lists, large-log, many-logins, many-watches, memory-limit, paused,
+short-timeouts, slow-disk, stopped
 """
 PURPOSES = """
 destroys, foreign-backup, healthy-voter, inventory-outdated, loses-writes, not-running, rebuilds, replaces-installation,
@@ -136,7 +138,9 @@ def texts(value: ast.expr, module: ast.Module) -> Iterator[str]:
             for each in assigned_values(name, find_all(module, ast.Assign)):
                 yield from texts(each, module)
         case _:
-            assert ast.unparse(value) in ("problem.code", "danger.code", "self.code"), "write the code out"
+            assert ast.unparse(value) in ("problem.code", "danger.code", "rule.code", "self.code"), (
+                "write the code out"
+            )
 
 
 def assigned_values(name: str, nodes: Iterable[ast.AST]) -> Iterator[ast.expr]:
@@ -151,7 +155,7 @@ def test_the_codes_of_errors_are_unchanged() -> None:
 
 
 def test_the_codes_of_risks_refusals_and_advice_are_unchanged() -> None:
-    functions = ("Coded", "Finding", "client_fault", "reports")
+    functions = ("Coded", "Finding", "Rule", "client_fault", "reports")
     codes = {code for function in functions for code in arguments(function, position=0)}
     assert {*codes, *named_arguments("code", "other_code")} == split_codes(SENTENCES)
 

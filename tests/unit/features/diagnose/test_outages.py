@@ -5,8 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdctl_remote.features.diagnose.outages import with_outages
-from etcdctl_remote.features.diagnose.rules import CauseKind, FoundCause, Sign
+from etcdctl_remote.features.diagnose.rules import FoundCause
 from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.values.finding import Finding
 from tests.unit.observed.host_states import (
     HANGING_HOST,
     cluster_spec,
@@ -23,16 +24,15 @@ def findings(*causes, **changed_hosts):
     """
     hosts = {**healthy_hosts(), **changed_hosts}
     return [
-        (each.rule.code, each.node)
+        (each.finding.code, each.finding.node)
         for each in with_outages(cluster_spec(*hosts), ClusterState(hosts), causes)
     ]
 
 
 def test_outage_comes_first_and_a_symptom_after_what_may_explain_it():
     """n2 is down. n3 hangs, which its slow disk may explain. The pause of n1 is over, so it comes last."""
-    ongoing = FoundCause(CauseKind("slow-disk", title=""), "n3", Sign(numbers="", help=""))
-    # A cause whose sign has a time has ended.
-    ended = FoundCause(CauseKind("paused", title=""), "n1", Sign(numbers="", help="", ended_at=5.0))
+    ongoing = FoundCause("", Finding("slow-disk", "").on("n3"))
+    ended = FoundCause("", Finding("paused", "").on("n1"), ended_at=5.0)
     assert findings(ongoing, ended, n2=stopped_host("n2"), n3=HANGING_HOST) == [
         ("stopped", "n2"),
         ("slow-disk", "n3"),

@@ -39,7 +39,7 @@ def evidence(**nodes):
 
 
 def cause_codes(**nodes):
-    return [(cause.rule.code, cause.node) for cause in causes(evidence(**nodes))]
+    return [(cause.finding.code, cause.finding.node) for cause in causes(evidence(**nodes))]
 
 
 SLOW_SYNCS = samples(syncs=5, sync_seconds=1)  # 200 ms each
@@ -140,7 +140,7 @@ def test_a_stalled_sync_is_no_pause_and_an_earlier_one_is_not_hidden():
 def test_check_is_advised_for_a_slow_disk_only_where_it_measures_one(managed):
     cluster = replace(cluster_spec(), managed=managed)
     (cause,) = causes(replace(evidence(n1={"metrics": SLOW_SYNCS}), cluster=cluster))
-    assert ("`check` measures a disk" in cause.sign.help) == managed
+    assert ("`check` measures a disk" in str(cause.finding.fix)) == managed
 
 
 def lossy_link(to):

@@ -66,5 +66,5 @@ def test_a_key_cannot_pose_as_a_slow_sync(tmp_path):
 def test_a_stalled_disk_is_named(tmp_path):
     member = MemberEvidence("n1", log=read_log(tmp_path, SYNC.replace("1.5", "30.0")))
     (cause,) = causes(Evidence(cluster_spec(), (member,), since=0.0, now=1000.0))
-    assert cause.rule.code == "slow-disk"
-    assert "up to 30" in cause.sign.numbers
+    assert cause.finding.code == "slow-disk"
+    assert "up to 30" in cause.finding.description

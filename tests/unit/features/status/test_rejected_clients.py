@@ -170,8 +170,9 @@ def test_rejections_until_the_end_of_our_last_task_are_left_out():
 def test_diagnose_also_names_a_client_that_has_given_up(times, ended_at):
     member = MemberEvidence("n2", log=rejection_log(*times, address="[fd00::9]"))
     (cause,) = causes(Evidence(cluster_spec(), (member,), since=0.0, now=NOW))
-    assert (cause.rule.code, cause.node, cause.sign.ended_at) == ("client-rejected", "n2", ended_at)
+    assert (cause.finding.code, cause.finding.node, cause.ended_at) == ("client-rejected", "n2", ended_at)
     ago = seconds(NOW - times[-1])
     assert (
-        cause.sign.numbers == f"it rejected the client at fd00::9 at least 2 times, last {ago} ago: {EXPIRED}"
+        cause.finding.description
+        == f"it rejected the client at fd00::9 at least 2 times, last {ago} ago: {EXPIRED}"
     )
