@@ -109,14 +109,14 @@ class Finding:
         return replace(self, label=node, nodes=(node,))
 
     @property
-    def heading(self) -> str:
+    def headline(self) -> str:
         return f"{self.label}: {self.problem}" if self.label else self.problem
 
     @property
     def description(self) -> Coded:
         """The problem in sentences, without its fix."""
         quotations = "".join(f'\n      "{line}"' for line in self.log)
-        parts = (self.heading, quotations and f"Its log says:{quotations}", *self.details)
+        parts = (self.headline, quotations and f"Its log says:{quotations}", *self.details)
         return Coded(self.code, ". ".join(filter(None, parts)))
 
     @property

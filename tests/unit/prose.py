@@ -30,7 +30,7 @@ FIELDS = {
     "unreachable",
     "details",
     "problem",
-    "heading",
+    "headline",
     "description",
     "sentence",
 }

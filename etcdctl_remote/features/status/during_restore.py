@@ -46,7 +46,7 @@ def _postpone(finding: Finding) -> Finding:
     """Reword advice for after the unfinished run, as repairs are refused until then. Ending that run also turns auth on."""
     if finding.code == "auth-off":
         return replace(finding, fix=run("start").which("ends the unfinished task"))
-    return replace(finding, label="", problem=f"after that: {finding.heading}")
+    return replace(finding, label="", problem=f"after that: {finding.headline}")
 
 
 def _host_faults(cluster: ClusterSpec, state: ClusterState) -> Iterator[Finding]:

@@ -259,7 +259,10 @@ class Pool(Generic[C]):
             connection.close()
 
     def _request_over(self, member: Hashable, connection: C, request: Callable[[C], T]) -> T:
-        with close_on_failure(connection):
+        try:
             answer = request(connection)
+        except BaseException:
+            connection.close()
+            raise
         self.keep(member, connection)
         return answer

@@ -30,7 +30,7 @@ class Block:
 
     @property
     def sentences(self) -> list[str]:
-        return [one_line(text) for text in (self.finding.heading, *self.finding.details)]
+        return [one_line(text) for text in (self.finding.headline, *self.finding.details)]
 
     @property
     def evidence(self) -> list[Clue]:
