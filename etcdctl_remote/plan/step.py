@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import enum
+import threading
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from typing import Literal, Protocol
@@ -43,11 +44,13 @@ def ignore_progress(done: int, total: int, remark: str = "") -> None:
 def adding_up(progress: Callable[[int, int], None], total: int) -> Callable[[int], None]:
     """Return a callback for the size of each piece of a transfer, which reports their sum so far."""
     done = 0
+    lock = threading.Lock()  # hosts may report at the same time
 
     def add_piece(count: int) -> None:
         nonlocal done
-        done += count
-        progress(done, total)
+        with lock:
+            done += count
+            progress(done, total)
 
     return add_piece
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace
@@ -107,7 +106,7 @@ def _check_network(
         name: replace(host_facts, etcd_on_other_ports=scope.moving) for name, host_facts in facts.items()
     }
     with scope.part("test the connections between the hosts", len(list(among(cluster, facts)))) as sent:
-        probed = probe(cluster, generation, fleet, facts, _progress_counter(sent), scope.skips)
+        probed = probe(cluster, generation, fleet, facts, partial(sent, 1), scope.skips)
     facts = _with_firewalls(fleet, facts, probed.trials)
     return [*network_findings(cluster, generation, facts, probed), *latency(cluster, probed.trips)]
 
@@ -162,31 +161,19 @@ def _with_firewalls(fleet: Fleet, facts: Mapping[str, Facts], trials: Iterable[T
     }
 
 
-def _progress_counter(sent: Sent) -> Callable[[], None]:
-    """Return a thread-safe callback that reports one finished item."""
-    lock = threading.Lock()
-
-    def count_one() -> None:
-        with lock:
-            sent(1)
-
-    return count_one
-
-
 def _on_each(
     fleet: Fleet, names: Collection[str], scope: Scope, title: str, work: Callable[[Host], T]
 ) -> tuple[dict[str, T], list[CheckResult]]:
     """Do a slow part on these hosts at once. Return the result of each host, and a failure for those that gave none."""
     with scope.part(title, len(names)) as sent:
-        count_host = _progress_counter(sent)
 
         def counted(host: Host) -> T:
             try:
                 return work(host)
             finally:
-                count_host()
+                sent(1)
 
-        answers = fleet.spread({name: fleet.hosts[name] for name in names}, counted, HOSTS)
+        answers = fleet.spread(fleet.among(names).hosts, counted, HOSTS)
     results = {name: answer for name, answer in answers.items() if not isinstance(answer, Exception)}
     return results, [_failure(name, error) for name, error in answers.items() if isinstance(error, Exception)]
 

@@ -99,12 +99,12 @@ def package_warnings(cluster: ClusterSpec, fleet: Fleet, names: Collection[str] 
     """Return a note for each package that would act on etcd on these hosts (default: all). It names its hosts."""
     about = "look for etcd packages"
     command = Command(scripts.load("preflight/packages"), (cluster.paths.data,), about=about, writes=False)
-    hosts = {name: host for name, host in fleet.hosts.items() if names is None or name in names}
-    answers = fleet.spread(hosts, lambda host: read_packages(cluster, host.run(command).text.splitlines()))
+    hosts = fleet.hosts if names is None else fleet.among(names).hosts
+    answers, _ = fleet.ask(
+        hosts, lambda host: read_packages(cluster, host.run(command).text.splitlines()), about
+    )
     hosts_by_package: dict[Package, list[str]] = {}
     for name, packages in answers.items():
-        if not isinstance(packages, tuple):  # an exception: the host could not be asked
-            continue
         for package in packages:
             hosts_by_package.setdefault(package, []).append(name)
     return [

@@ -19,9 +19,10 @@ from .facts import Facts
 
 def check_offers(cluster: ClusterSpec, fleet: Fleet, facts: Mapping[str, Facts]) -> list[CheckResult]:
     """Say which etcd each host's package mirror offers. Another version only warns if the wanted one is installed."""
-    hosts = {name: host for name, host in fleet.hosts.items() if name in facts}
     findings = []
-    for name, answer in fleet.spread(hosts, lambda host: ask_for_offer(host, refresh=True)).items():
+    for name, answer in fleet.spread(
+        fleet.among(facts).hosts, lambda host: ask_for_offer(host, refresh=True)
+    ).items():
         fits = isinstance(answer, Offer) and answer.version == str(cluster.version)
         mismatch = "" if fits else f", but the inventory asks for {cluster.version}"
         if fits:

@@ -174,16 +174,10 @@ def _read_hosts(
         from_nodes.refuse_unreadable(host.name, files)
         return files
 
-    answers = session.fleet.spread({name: session.fleet.hosts[name] for name in hosts}, read_files)
-    failures = {name: answer for name, answer in answers.items() if isinstance(answer, Exception)}
-    files = {name: answer for name, answer in answers.items() if not isinstance(answer, Exception)}
-    reasons = {
-        name: _with_hint(name, answer) for name, answer in failures.items() if isinstance(answer, Problem)
-    }
-    unexpected_error = len(reasons) < len(failures)
-    if not files or unexpected_error:
-        raise gather(failures, "read certificates")
-    return files, reasons
+    files, problems = session.fleet.among(hosts).ask_all(read_files, "read certificates")
+    if not files:
+        raise gather(problems, "read certificates")
+    return files, {name: _with_hint(name, problem) for name, problem in problems.items()}
 
 
 def _with_hint(name: str, problem: Problem) -> str:

@@ -11,8 +11,8 @@ from ...values import untrusted
 from ..state import ClusterState, Data, HostState
 
 _PORT = re.compile(r":([0-9]{1,5})$")
-_LISTEN_PEER_URLS = "--listen-peer-urls="
-_ADVERTISE_PEER_URLS = "--initial-advertise-peer-urls="
+_LISTEN_PEER_URLS = "listen-peer-urls"
+_ADVERTISE_PEER_URLS = "initial-advertise-peer-urls"
 
 
 def ports_in_use(host: HostState) -> dict[str, int]:
@@ -69,5 +69,4 @@ def _address(host: HostState, flag: str) -> str:
 
 def _first_url(host: HostState, flag: str) -> str:
     """Return a flag's first URL. Only that one is certain to have the node's address and the cluster's port."""
-    argument = next((word for word in host.unit.flags or () if word.startswith(flag)), "")
-    return untrusted.url(argument.removeprefix(flag).partition(",")[0])
+    return untrusted.url(host.unit.settings.get(flag, "").partition(",")[0])
