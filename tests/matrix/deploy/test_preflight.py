@@ -202,12 +202,12 @@ def test_every_failure_is_listed_at_once_and_nothing_is_changed(lab3: labs.Lab) 
 def test_check_fails_a_shared_directory_for_which_deploy_refuses(lab3: labs.Lab) -> None:
     execute(lab3.node("n2"), "mkdir -p -m 755 /etc/etcd; touch /etc/etcd/theirs.pem")
     execute(lab3.node("n3"), "mkdir -p -m 700 /etc/etcd; touch /etc/etcd/theirs.pem")
-    results = json.loads(run(lab3, "check", "--output", "json").stdout)["result"]
+    results = json.loads(run(lab3, "check", "--output", "json").out)["result"]
     config = {row["node"]: row for row in results if row["check"] == "config"}
     assert {name: row["result"] for name, row in config.items()} == {"n1": "pass", "n2": "pass", "n3": "fail"}
     assert "/etc/etcd holds other files (theirs.pem)" in config["n3"]["message"]
     refused = run(lab3, "deploy", "--yes", "--output", "json")
-    assert json.loads(refused.stdout)["hosts"]["n3"].startswith(config["n3"]["message"])
+    assert json.loads(refused.out)["hosts"]["n3"].startswith(config["n3"]["message"])
 
 
 def test_a_deploy_behind_a_firewall_is_refused_untouched(lab3: labs.Lab) -> None:
