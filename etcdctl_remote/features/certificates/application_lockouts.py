@@ -10,7 +10,6 @@ third state.
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -23,6 +22,7 @@ from ...pki.authority import Authority
 from ...pki.clients.delivery import Holder, holders
 from ...pki.clients.issued import read_register
 from ...pki.generation import Generation, State
+from ...values.commands import TaskCall
 from ...values.dangers import Circumstance, Danger, allow_flags
 from .bundle import CA
 
@@ -239,8 +239,8 @@ def _advice(affected: Sequence[Holder], state: State) -> str:
     return advice
 
 
-def _command(holder: Holder, state: State) -> str:
+def _command(holder: Holder, state: State) -> TaskCall:
     folder = "FOLDER" if holder.unwritable or not holder.folder else holder.folder
     if state is State.TRUST_BOTH and "client" in holder.entry.leaf.usages:
-        return shlex.join(["certs.export", "--name", holder.entry.name, "--out", folder])
-    return str(holder.entry.reissue_command(folder))
+        return TaskCall.of("certs.export", name=holder.entry.name, out=folder)
+    return holder.entry.reissue_command(folder)

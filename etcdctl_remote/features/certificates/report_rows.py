@@ -5,7 +5,6 @@ Two clocks count: the node's, by which its member verifies others, and this comp
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import timedelta
@@ -157,8 +156,7 @@ def _disk_row(survey: Survey, node: str, kind: Kind) -> Row:
     key = files.get(f"{kind.stem}.key")
     row = Row(node, kind.value, DISK, file=key)  # the row shows the key's owner and mode
     if certificates := parse_bundle(files[name].pem if name in files else None):
-        leaf = certificates[0]
-        return _seen_row(survey, row, kind, leaf, *_key_flaws(survey, node, kind, leaf, key))
+        return _seen_row(survey, row, kind, certificates[0], *_key_flaws(survey, node, kind, key))
     fix = leaf_checks.remedy(survey, node, kind, leaf=None)
     return survey.judged(row, _unread_file_flaw(survey, node, name, fix))
 
@@ -171,18 +169,14 @@ def _seen_row(survey: Survey, row: Row, kind: Kind, leaf: Leaf, *flaws_of_place:
     return survey.judged(replace(row, leaf=leaf), *flaws, *flaws_of_place, *differences)
 
 
-def _key_flaws(survey: Survey, node: str, kind: Kind, leaf: Leaf, key: File | None) -> Iterator[Finding]:
-    """Check the key on disk. We know only its digest, so we can compare it only if the store has the same leaf."""
+def _key_flaws(survey: Survey, node: str, kind: Kind, key: File | None) -> Iterator[Finding]:
     name = f"{kind.stem}.key"
     if key is None:
         fix = leaf_checks.remedy(survey, node, kind, leaf=None)
         yield Finding(Validity.MISSING, f"{name} does not exist", fix)
         return
-    stored = leaf_checks.stored_leaf(survey, node, kind)
-    if survey.generation and stored and stored.fingerprint == leaf.fingerprint:
-        secret = survey.generation.credential(node, kind).key_pem
-        if hashlib.sha256(secret.reveal).hexdigest() != key.sha256:
-            yield Finding(Validity.WRONG_KEY, f"{name} is not the key of this certificate", DEPLOY)
+    if leaf_checks.has_wrong_key(survey.generation, survey.nodes[node], kind):
+        yield Finding(Validity.WRONG_KEY, f"{name} is not the key of this certificate", DEPLOY)
     if key.mode & _OPEN_TO_OTHERS:
         problem = f"{name} has mode {key.mode:04o}, so any user on {node} could read it"
         advice = run("deploy").then(run("rotate-certs", force=True).remark("if the key may have been read"))

@@ -262,8 +262,7 @@ def _crashed_note(name: str) -> str:
 def _ca_notes(generation: Generation, now: datetime) -> Iterator[str]:
     """Warn about CAs in the last third of their lifetime, and about an unfinished replacement."""
     if generation.rotation:
-        state = rotation.title(generation.rotation.state)
-        yield f"a CA is being replaced ({state}): run `rotate-certs --ca` to finish"
+        yield from map(str, rotation.unfinished_ca_notes(generation))
         return
     for ca in dict.fromkeys((generation.authorities.client, generation.authorities.peer)):
         lifetime = ca.not_after - ca.parsed.not_valid_before_utc

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Iterator
 from datetime import timedelta
 
 from ...desired.inventory.durations import duration
 from ...pki import chain
+from ...pki.generation import Generation
 from ...pki.inspect import Leaf, is_adopted_leaf, lacking_names, read_leaf
 from ...pki.profiles import Kind, Profile, node_profiles
 from ...values.finding import Finding
 from ...values.fix import Fix, by_hand, run, steps, when
+from .on_node import NodeCertificates
 from .pem_files import parse_bundle
 from .report_model import CLIENT_CA, CLIENT_INTERMEDIATE, PEER_CA, Survey, Validity
 
@@ -148,6 +151,16 @@ def remedy(survey: Survey, node: str, kind: Kind, leaf: Leaf | None) -> Fix:
 
 def stored_leaf(survey: Survey, node: str, kind: Kind) -> Leaf | None:
     return survey.generation.leaves.get((node, kind)) if survey.generation else None
+
+
+def has_wrong_key(generation: Generation | None, on_node: NodeCertificates, kind: Kind) -> bool:
+    """Judge a key on a node's disk. We know only its digest, so we can compare it only if the store has the same leaf."""
+    stored = generation.credentials.get((on_node.node, kind)) if generation else None
+    key = on_node.files.get(f"{kind.stem}.key")
+    leaves = parse_bundle(on_node.pem(f"{kind.stem}.crt"))
+    if not (stored and key and key.sha256 and leaves[:1] == parse_bundle(stored.certificate_pem)[:1]):
+        return False
+    return hashlib.sha256(stored.key_pem.reveal).hexdigest() != key.sha256
 
 
 def advise_newer_store(survey: Survey) -> Fix:

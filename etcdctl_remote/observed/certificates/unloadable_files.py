@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ..state import ClusterState
-from .leaf_checks import BUNDLES
+from .leaf_checks import BUNDLES, has_wrong_key
 from .on_node import NodeCertificates
 from .pem_files import parse_bundle
 
@@ -30,20 +29,11 @@ def with_unusable(
 
 
 def _unusable(generation: Generation | None, on_node: NodeCertificates) -> Iterator[str]:
-    """Yield the paths of a node's files that etcd could not load.
-
-    Only the digest of a key is read, so a key can be judged only if the store has the same certificate.
-    """
+    """Yield the paths of a node's files that etcd could not load."""
     kinds = (Kind.SERVER, Kind.PEER)
     for name in (*BUNDLES.values(), *(f"{kind.stem}.crt" for kind in kinds)):
         if (pem := on_node.pem(name)) and not parse_bundle(pem):
             yield f"{on_node.place}/{name}"
     for kind in kinds:
-        stored = generation.credentials.get((on_node.node, kind)) if generation else None
-        key = on_node.files.get(f"{kind.stem}.key")
-        if not (stored and key and key.sha256):
-            continue
-        if on_node.pem(f"{kind.stem}.crt") != stored.certificate_pem:
-            continue
-        if hashlib.sha256(stored.key_pem.reveal).hexdigest() != key.sha256:
+        if has_wrong_key(generation, on_node, kind):
             yield f"{on_node.place}/{kind.stem}.key"

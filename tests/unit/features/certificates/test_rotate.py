@@ -218,7 +218,7 @@ def test_plan_advises_replacing_a_ca_in_the_last_third_of_its_validity(
     deployment.replace_ca(pause="before-drop")
     plan = deployment.rotate(FORCED)
     assert (
-        "a CA is being replaced (state 2 of 3, use new certificates): run `rotate-certs --ca` to finish"
+        "a CA is being replaced (state 2 of 3, use new certificates); run `rotate-certs --ca` to continue"
         in plan.note_texts
     )
     deployment.assert_converged()
