@@ -85,7 +85,8 @@ def run(
     if to_lint and not scope.skips("whether systemd accepts the new unit"):
         results, failures = _on_each(fleet, to_lint, scope, "verify the systemd unit", lint_unit)
         findings += (*results.values(), *failures)
-    if scope.network and facts and not _lacks_cluster_ca(cluster, generation, facts.values()):
+    # Without the cluster's certificates, its members would reject the probe.
+    if scope.network and facts and not any(finding.check == "certificates" for finding in findings):
         findings += _check_network(cluster, generation, fleet, facts, scope)
     if scope.disk:
         results, failures = _on_each(fleet, facts, scope, "measure the disks", partial(measure, cluster))
@@ -109,11 +110,6 @@ def _check_network(
         probed = probe(cluster, generation, fleet, facts, partial(sent, 1), scope.skips)
     facts = _with_firewalls(fleet, facts, probed.trials)
     return [*network_findings(cluster, generation, facts, probed), *latency(cluster, probed.trips)]
-
-
-def _lacks_cluster_ca(cluster: ClusterSpec, generation: Generation, facts: Iterable[Facts]) -> bool:
-    """Whether hosts are members, but our CAs are new because the store was empty. Members would then reject the probe."""
-    return generation.new_authorities and any(host_facts.marker == cluster.name for host_facts in facts)
 
 
 def refuse_failing(

@@ -31,7 +31,6 @@ TLS_SECONDS = 3.0
 class Listeners:
     """The open ports of one node."""
 
-    node: str
     open: dict[str, str] = field(default_factory=dict)
     """What holds the "client" and the "peer" port: `tls` (our TLS server), `plain` (our listener, TCP only), `etcd` (our
     running etcd), `http` (that etcd without TLS), or `former` (that etcd, whose certificates lack its new names)."""
@@ -59,7 +58,7 @@ def open_listeners(
 
     `contexts` are the node's TLS contexts. Without them the ports accept TCP, but answer nothing.
     """
-    listeners = Listeners(host.name)
+    listeners = Listeners()
     bind = cluster.node(host.name).bind_address
     ports = {"client": cluster.ports.client, "peer": cluster.ports.peer}
     tls = facts.unit.tls
@@ -160,4 +159,4 @@ def _serve(listeners: Listeners, listener: Listener, contexts: Contexts, kind: s
             listeners._resources.append(tunnel)
             start_thread("probe-serve", answer, tunnel, contexts.serve[kind], TLS_SECONDS)
 
-    start_thread(f"probe-{listeners.node}-{kind}", accept)
+    start_thread(f"probe-{kind}", accept)

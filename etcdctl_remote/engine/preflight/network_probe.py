@@ -180,7 +180,7 @@ class _Network:
         listeners: dict[str, Listeners] = {}
         for name, answer in answers.items():
             if isinstance(answer, Exception):
-                listeners[name] = Listeners(name, unprobed_reasons=dict.fromkeys(ports, reason(answer)))
+                listeners[name] = Listeners(unprobed_reasons=dict.fromkeys(ports, reason(answer)))
             else:
                 listeners[name] = answer
         stack.callback(

@@ -25,7 +25,6 @@ from ...values.secret import Secret
 
 Files = Mapping[str, bytes]
 """The files in a node's certificate folder, by name."""
-"""The CAs that a node trusts for clients and for peers."""
 NAMES = (
     *BUNDLES,
     *crl.FILES.values(),

@@ -15,7 +15,7 @@ from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.session.cache import cache_dir
 from ...engine.session.progress import LAPTOP, StageReporter
 from ...engine.session.session import Session
-from ...errors import NotOurs, Problem
+from ...errors import NotOurs
 from ...observed.certificates.handshake_failures import certificate_causes
 from ...observed.certificates.report_model import Survey
 from ...observed.diagnosis.member_cause import describe_cause, find_cause
@@ -114,13 +114,12 @@ def _client_findings(session: Session) -> Iterator[CheckResult]:
     yield from _old_patroni(session)
 
 
-def _recorded_keys(session: Session) -> Iterator[CheckResult]:
+def _recorded_keys(session: Session) -> list[CheckResult]:
     """Fail for each client's host where sudo logs input, and so an uploaded key. The nodes have this check already."""
     fleet, _ = session.client_hosts()
-    hosts = {name: host for name, host in fleet.hosts.items() if name not in session.fleet.hosts}
-    for name, problem in fleet.spread(hosts, lambda host: host.refuse_recorded()).items():
-        if isinstance(problem, Problem):
-            yield failed_check(name, RECORDED, problem)
+    others = fleet.among(fleet.hosts.keys() - session.fleet.hosts.keys())
+    _, problems = others.ask_all(lambda host: host.refuse_recorded(), "ask what sudo logs")
+    return [failed_check(name, RECORDED, problem) for name, problem in problems.items()]
 
 
 def _old_patroni(session: Session) -> Iterator[CheckResult]:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Literal
 
 from ...desired.inventory.model import ClusterSpec
-from ...observed.certificates.expiry import EXPIRY_WINDOW
+from ...observed.certificates.report_model import EXPIRY_WINDOW
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.faults import Fault, diagnose, member_of_row
 from ...observed.diagnosis.mixed_versions import version_key

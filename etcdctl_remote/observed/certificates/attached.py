@@ -7,10 +7,9 @@ from dataclasses import replace
 
 from ...values.finding import Finding, Layer, consequences
 from ...values.fix import NO_FIX, Fix, by_hand, on_host, see
-from .expiry import EXPIRY_WINDOW
 from .leaf_checks import date_flaws
 from .on_node import OwnersCertificate
-from .report_model import CLIENT_CA, DISK, PEER_CA, Row, Survey, Validity, restated
+from .report_model import CLIENT_CA, DISK, EXPIRY_WINDOW, PEER_CA, Row, Survey, Validity, restated
 from .verification import anchors, has_namesake, usual_bundle
 
 

@@ -28,6 +28,8 @@ APPLICATION = "application"
 CLIENT_INTERMEDIATE = "client intermediate CA"
 PEER_INTERMEDIATE = "peer intermediate CA"
 """The five constants above are the roles that a row can have besides `server`, `peer` and `client`."""
+EXPIRY_WINDOW = timedelta(days=30)
+"""When another tool's certificate counts as expiring. Its owner may renew late, as kubeadm does with each upgrade."""
 
 
 class Validity(StrEnum):

@@ -84,7 +84,7 @@ def _with_surroundings(state: HostState, answer: Mapping[str, list[str]]) -> Hos
         unlinked_log="unlinked" in answer.get("unmounted", []),
         unmounted=mounts(answer.get("unmounted", [])),
         # `takes` has the sizes of the files that a starting member loads.
-        db_file_bytes=max(map(_size, answer.get("takes", [])), default=0),
+        db_file_bytes=max(map(_number, answer.get("takes", [])), default=0),
         next_start=read_next_start(answer.get("start", [])),
         foreign=foreign(answer.get("foreign", [])),
     )
@@ -117,10 +117,6 @@ def basics(node: str, answer: Mapping[str, list[str]]) -> HostState:
 
 
 def _number(text: str) -> int:
-    return int(text) if re.fullmatch(r"\d{1,9}", text, re.ASCII) else 0
-
-
-def _size(text: str) -> int:
     return int(text) if re.fullmatch(r"[0-9]{1,18}", text) else 0
 
 
