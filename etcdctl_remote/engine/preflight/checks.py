@@ -118,15 +118,14 @@ def refuse_failing(
     fleet: Fleet,
     scope: Scope = Scope(),
     leaving: Collection[str] = (),
-) -> tuple[CheckResult, ...]:
+) -> None:
     """Run the checks that can forbid a deploy; Refused lists every failure of every node at once.
 
     A caller may turn off `scope.network` if healthy members prove that it works.
     For nodes that are `leaving`, only the network check counts.
     """
-    findings = run(cluster, generation, fleet, scope)
     by_node: dict[str, list[str]] = {}
-    for finding in findings:
+    for finding in run(cluster, generation, fleet, scope):
         if finding.result is Grade.FAIL and not _is_ignored(finding, scope, leaving):
             by_node.setdefault(finding.node, []).append(f"{finding.check}: {finding.message}")
     if by_node:
@@ -137,7 +136,6 @@ def refuse_failing(
                 {node: "\n      ".join(messages) for node, messages in by_node.items()},
             )
         )
-    return findings
 
 
 def _is_ignored(failure: CheckResult, scope: Scope, leaving: Collection[str]) -> bool:

@@ -13,8 +13,9 @@ from ...remote.fleet import Fleet
 from ...values.fix import by_hand
 from ..releases import acquire
 from ..releases.distribution import Offer, ask_for_offer
-from ..session.progress import LAPTOP
 from .facts import Facts
+
+LAPTOP = "laptop"  # the `node` of findings that are about this computer
 
 
 def check_offers(cluster: ClusterSpec, fleet: Fleet, facts: Mapping[str, Facts]) -> list[CheckResult]:

@@ -55,7 +55,7 @@ def read(
 
 def _drop_stale(table: Collection[Socket], facts: Facts) -> list[Socket]:
     """Drop connections from an address that the host has lost: both kernels list them for minutes."""
-    host_addresses = {as_address(cidr.partition("/")[0]) for _, cidr in facts.addresses}
+    host_addresses = addresses(cidr.partition("/")[0] for _, cidr in facts.addresses)
     if not host_addresses:  # they are not known
         return list(table)
     return [row for row in table if row.local.address in host_addresses or row.local.address.is_loopback]

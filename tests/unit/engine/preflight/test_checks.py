@@ -13,7 +13,7 @@ import pytest
 
 from etcdctl_remote.engine.preflight import checks
 from etcdctl_remote.errors import Refused, Unreachable
-from etcdctl_remote.observed.host.findings import CheckResult
+from etcdctl_remote.observed.host.findings import Grade
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Result
 from tests.waiting import PATIENCE
@@ -40,15 +40,16 @@ def member_output() -> str:
     return re.sub(r"(?<=@@clock\n)[0-9.]+", str(NOW.timestamp()), text)
 
 
-def refuse_failing(host: Any) -> tuple[CheckResult, ...]:
-    return checks.refuse_failing(cluster(1), certificates(), Fleet({"n1": host}), checks.Scope(network=False))
+def refuse_failing(host: Any) -> None:
+    checks.refuse_failing(cluster(1), certificates(), Fleet({"n1": host}), checks.Scope(network=False))
 
 
 def test_without_network_checks_a_running_member_is_only_inspected() -> None:
     host = RecordedHost(member_output())
-    findings = refuse_failing(host)
+    findings = checks.run(cluster(1), certificates(), Fleet({"n1": host}), checks.Scope(network=False))
     assert host.asked == ["inspect the host"]
     assert "network" not in {finding.check for finding in findings}
+    assert Grade.FAIL not in {finding.result for finding in findings}
 
 
 def test_every_failure_is_in_the_refusal() -> None:
