@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 
-from ..errors import Refused
+from ..errors import Refused, mark_unchanged
 from ..observed.health import MemberView
 from ..observed.state import ClusterState
 from ..values.codes import Coded, with_code_of
@@ -106,10 +106,8 @@ def refuse_closed_gates(plan: Plan) -> None:
     """Refuse a plan before its first step if one of its gates is certain to stay closed."""
     for stage in plan.stages:
         if isinstance(stage.gate, Permit) and (refusals := stage.gate.lasting_refusals):
-            raise Refused(
-                with_code_of(refusals[0], f"{stage.title}: {'; '.join(refusals)}; nothing was changed"),
-                "fix that first, then run the task again",
-            )
+            message = with_code_of(refusals[0], f"{stage.title}: {'; '.join(refusals)}")
+            raise mark_unchanged(Refused(message, "fix that first, then run the task again"))
 
 
 def without_recent_boots(state: ClusterState) -> ClusterState:

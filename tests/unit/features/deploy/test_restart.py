@@ -233,8 +233,9 @@ def test_members_that_deny_our_login_do_not_restart_together(tmp_path):
     desired = desired_cluster(tmp_path)
     state = state_without_quorum(desired)
     state = with_host_fields(state, "n1", members_error="etcdserver: permission denied")
-    with pytest.raises(Refused):
+    with pytest.raises(Refused, match="nothing was changed") as refused:
         refuse_closed_gates(plan_restart(desired, state, nodes=()))
+    assert "nothing was changed" not in refused.value.what  # a task that has already made changes quotes this
 
 
 @pytest.mark.parametrize("active", ["activating", "active"])
