@@ -59,7 +59,7 @@ def correct_settings(lab, old, flags, file):
     """Assert that `status` names the flags and the file that have the `old` address, and follow its advice."""
     status = attached.status(lab)
     assert status["state"] != "healthy"
-    assert f"address {old}, but etcd is set to it: {', '.join(flags)} in {file}." in status["advice"][0]
+    assert f"address {old}, but etcd is set to it: {', '.join(flags)} in {file};" in status["advice"][0]
     assert file in attached.run(lab, "health", code=exit_codes.FAILED).out
     type_commands(lab, status["advice"][0])
 
