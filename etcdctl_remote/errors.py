@@ -48,6 +48,7 @@ class Problem(Exception):
         self.hosts: dict[str, str] = {
             host: text if isinstance(text, str) else text.sentence for host, text in (hosts or {}).items()
         }
+        self.host_codes = {host: code_of(text) or self.code for host, text in self.hosts.items()}
         self.host = ""
         self.rerun = rerun
         """Whether the hint already says to run the task again."""

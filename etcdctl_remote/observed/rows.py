@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
-from ..values.codes import Coded, code_of
+from ..values.codes import Coded
 from .data.quota import running_quota
 from .diagnosis.remedies import runner_on
 from .health import Role, StatusRow
@@ -40,8 +40,8 @@ def alarms_by_member(state: ClusterState) -> dict[int, tuple[str, ...]]:
 
 def outside_code(state: ClusterState, node: str) -> str | None:
     """Return the code of a node that was left out because its etcd has stayed a cluster of one, or is a proxy."""
-    unseen_code = code_of(state.why_unseen(node))
-    return unseen_code if unseen_code in ("first-identity", "not-a-member") else None
+    hint = state.hints.get(node)
+    return hint.code if hint and hint.code in ("first-identity", "not-a-member") else None
 
 
 def _why_no_status(node: str, state: ClusterState) -> Coded:

@@ -10,11 +10,10 @@ from __future__ import annotations
 import time
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
-from enum import StrEnum
+from enum import Enum, StrEnum, auto
 from functools import cached_property
 
 from ..etcd.api.responses import DENIAL
-from ..values.codes import code_of
 from ..values.finding import Finding
 from ..values.fix import NO_FIX, Fix
 from .diagnosis.log_reader import Failure
@@ -23,7 +22,7 @@ from .health import Health
 from .host.file_state import Disk, Marker, Mount, PathState
 from .host.foreign import Foreign
 from .host.unit_state import ClearedKey, Directories, UnitConfig, UnitState, WrongDataDir
-from .member.member_state import NO_LEADER, Endpoint, Member, Wire
+from .member.member_state import Endpoint, Member, Wire
 
 MAX_ANSWER_AGE = 2.0
 """Seconds after which the members' answers are too old for a gate, unless the operator has confirmed an outage."""
@@ -66,6 +65,14 @@ class Data(StrEnum):
     def blank(self) -> bool:
         """Whether it is proven that nothing of etcd's is there."""
         return self in (Data.ABSENT, Data.EMPTY, Data.OTHER)
+
+
+class NoAnswer(Enum):
+    """Why a member's answer is missing, where that matters to a task. `diagnosis/split.py` drops those of a split."""
+
+    LEADERLESS = auto()
+    SPLIT = auto()
+    SERVES_ALONE = auto()
 
 
 @dataclass(frozen=True)
@@ -140,6 +147,7 @@ class HostState:
     """The other node, if this host runs a copy of another node's data. This host's answers are then left out."""
     endpoint: Endpoint | None = None
     endpoint_error: str = ""
+    no_answer: NoAnswer | None = None
     unasked: bool = False
     """Whether it has no answer here although it may have one: our connection has failed, or it is in a split."""
     members: tuple[Member, ...] | None = None
@@ -179,7 +187,7 @@ class HostState:
 
     @cached_property
     def health(self) -> Health:
-        leaderless = code_of(self.endpoint_error) == NO_LEADER.code
+        leaderless = self.no_answer is NoAnswer.LEADERLESS
         return Health(self.unit, self.endpoint, self.members is not None, self.denied, leaderless)
 
     @property
@@ -230,6 +238,8 @@ class ClusterState:
     """For the unreachable hosts that have refused us or are not ours: why, and what helps."""
     foreign_hosts: frozenset[str] = frozenset()
     """The unreachable hosts that belong to another cluster or installation. No task observes them."""
+    busy_hosts: frozenset[str] = frozenset()
+    """The unreachable hosts that were refused for now, as while a command of an earlier run is at work there."""
     inventory_cluster_id: int | None = None
     """Which of several clusters that answer is the inventory's; None if that cannot be told, or one answers."""
     rebuild_advice: Fix = NO_FIX

@@ -89,6 +89,10 @@ class Fix:
     def has_task(self, task: str) -> bool:
         return any(isinstance(step.action, TaskCall) and step.action.task == task for step in self.steps)
 
+    @property
+    def only_reads(self) -> bool:
+        return {step.verb for step in self.steps} == {"see"}
+
     def _followed_by(self, other: Fix | str, joint: Joint) -> Fix:
         first, *rest = steps(other).steps
         return Fix((*self.steps, replace(first, joint=joint), *rest))

@@ -98,6 +98,9 @@ class Scope:
         self.texts = set(NAMES)
         self.printable = PRINTABLE | set(_caught_errors(code, errors))
         bindings = list(_bindings(code))
+        self.labels = {"code_of"} | {
+            name for name, value in bindings if "code_of" in map(name_of, ast.walk(value))
+        }
         # A name that is given a text is a text too. Repeat until no new name is found.
         while new_texts := {
             name for name, value in bindings if name not in self.texts and self.is_text(value)
@@ -129,8 +132,10 @@ class Scope:
         return False
 
     def reads(self, node: ast.AST) -> bool:
-        """Whether the expression compares, searches or cuts a text."""
+        """Whether the expression compares, searches or cuts a text, or compares its code."""
         match node:
+            case ast.Compare() | ast.Match() if self._has_label(node):
+                return True
             case ast.Compare(left, [ast.In() | ast.NotIn()], [right]):
                 return self._is_single_text(right) or self._compares_with_fixed_text(left, right)
             case ast.Compare(left, [ast.Eq() | ast.NotEq()], [right]):
@@ -142,6 +147,11 @@ class Scope:
             case ast.Match(subject, cases):
                 return self.is_text(subject) and any(isinstance(c.pattern, ast.MatchValue) for c in cases)
         return False
+
+    def _has_label(self, node: ast.Compare | ast.Match) -> bool:
+        """Whether the code of a sentence is tested, which is only a label for JSON."""
+        tested = node.subject if isinstance(node, ast.Match) else node
+        return any(name_of(part) in self.labels for part in ast.walk(tested))
 
     def _is_single_text(self, node: ast.AST) -> bool:
         return self.is_text(node) and name_of(node) not in COLLECTIONS

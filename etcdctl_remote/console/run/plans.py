@@ -11,9 +11,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from ...plan.permit import dangers, risks
+from ...plan.quorum_gate import Risk
 from ...plan.step import Plan, Stage, Step
 from ...plan.traits import ShowsDiff, ShowsList, diff_of
-from ...values.codes import code_of
 from ...values.dangers import Purpose, allow_flags, circumstances
 from ...values.quantities import pluralize
 from ..terminal.clean import clean, one_line
@@ -150,11 +150,8 @@ def _first_lines(lines: list[str]) -> str:
 
 def losses(plan: Plan) -> list[str]:
     """List the warnings, each once: the severe risks, the notes on what can be lost, and last the plan's own dangers."""
-    severe = [risk.value for risk in risks(plan) if risk.severe]
-    if any(
-        danger.code is Purpose.DESTROYS for danger in plan.dangers
-    ):  # that danger already names the outage
-        severe = [risk for risk in severe if code_of(risk) != "outage"]
+    destroys = any(danger.code is Purpose.DESTROYS for danger in plan.dangers)  # that names the outage too
+    severe = [risk.value for risk in risks(plan) if risk.severe and not (destroys and risk is Risk.OUTAGE)]
     notes = plan.notes_of("loss")
     # A note that `restates` a danger in other words is shown in that danger's place.
     standalone = [note.text for note in notes if note.restates not in dangers(plan)]

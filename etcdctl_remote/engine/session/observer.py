@@ -8,7 +8,7 @@ from ssl import SSLContext
 
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
-from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, message_without_host
+from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, Refused, message_without_host
 from ...local.background import result_within, start_in_background
 from ...observed.certificates.on_node import NodeCertificates, read
 from ...observed.certificates.unloadable_files import with_unusable
@@ -33,7 +33,7 @@ from ...observed.member.matching import case_matched
 from ...observed.member.member_state import NO_LEADER
 from ...observed.member.ports import as_running
 from ...observed.observe import Question, observe, same_activity
-from ...observed.state import MAX_ANSWER_AGE, AllLinks, ClusterState, HostState, clock
+from ...observed.state import MAX_ANSWER_AGE, AllLinks, ClusterState, HostState, NoAnswer, clock
 from ...pki.profiles import Kind
 from ...plan.explain import explain
 from ...remote.fleet import Fleet
@@ -118,23 +118,24 @@ class Observer:
             return replace(host_state, wire=wire.result())
 
         hosts, failed = self.fleet.ask_all(observe_and_dial, "observe")
-        state = self._with_markers(case_matched(self.cluster, self._cluster_state(hosts, failed, began)))
+        state = self._with_markers(case_matched(self.cluster, self.cluster_state(hosts, failed, began)))
         return state if generation is None else self._test_links(stored_contexts(generation), state)
 
-    def _cluster_state(
+    def cluster_state(
         self, hosts: Mapping[str, HostState], failed: Mapping[str, Problem], began: float
     ) -> ClusterState:
         """Combine the hosts' answers with the reasons of those that `failed` now or were never connected."""
         silent = {**self.unreachable, **failed}
         reasons = {name: message_without_host(name, problem) for name, problem in silent.items()}
-        not_ours = frozenset(name for name, error in self.unreachable.items() if isinstance(error, NotOurs))
+        not_ours = frozenset(name for name, problem in silent.items() if isinstance(problem, NotOurs))
         with_hints = (NotOurs, LoginFailed, HostKeyRefused)
         fixes = {
             name: Finding(problem.code, reasons[name], by_hand(problem.hint))
             for name, problem in silent.items()
             if isinstance(problem, with_hints)
         }
-        return ClusterState(hosts, reasons, began, fixes, not_ours)
+        busy = frozenset(name for name, problem in silent.items() if problem.code == Refused.code)
+        return ClusterState(hosts, reasons, began, fixes, not_ours, busy)
 
     @property
     def last_seen(self) -> ClusterState:
@@ -320,7 +321,7 @@ class Observer:
         lacks_leader = start_in_background(connections.lacks_leader, host, address, running.ports.client)
         host_state = observe(self.cluster, question, host)  # this time with etcdctl
         if at_expected_endpoint and host_state.endpoint is None and result_within(SECONDS, lacks_leader):
-            return replace(host_state, endpoint_error=NO_LEADER)
+            return replace(host_state, endpoint_error=NO_LEADER, no_answer=NoAnswer.LEADERLESS)
         return host_state
 
     def _same_activity(self, earlier: ClusterState) -> bool:

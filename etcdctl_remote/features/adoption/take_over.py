@@ -215,7 +215,7 @@ def _with_old_members(session: Session, state: ClusterState, running: RunningMem
     return replace(state, hosts=hosts)
 
 
-_ANSWER_FIELDS = ("unit", "endpoint", "endpoint_error", "members", "members_error", "listed_by")
+_ANSWER_FIELDS = ("unit", "endpoint", "endpoint_error", "no_answer", "members", "members_error", "listed_by")
 
 
 def _preparation(desired: DesiredState, state: ClusterState, running: RunningMembers) -> Iterator[Stage]:

@@ -33,7 +33,7 @@ def rows(session: Session, survey: Survey) -> Iterator[Row]:
         for place in places_of(client):
             row = Row(client.name, APPLICATION, f"{DISK}@{place.host}", renew_by=ROTATE)
             if place in problems:
-                yield survey.judged(row, Finding(Validity.NOT_SEEN, problems[place]))
+                yield survey.judged(row, Finding(Validity.NOT_SEEN, problems[place].problem))
             elif leaves := parse_bundle(delivered[place].texts.get(CERTIFICATE)):
                 leaf = leaves[0]
                 flaws = _flaws(survey, client, delivered[place], leaf, stored.get(client.name))

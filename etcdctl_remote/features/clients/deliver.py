@@ -27,6 +27,7 @@ from ...plan.step import Note, Plan
 from ...remote.host import Host
 from ...remote.this_computer import ThisComputer
 from ...values.dangers import Circumstance, Danger
+from ...values.finding import Finding
 from ..auth.admin import Admin
 from ..auth.changes import DISABLE, ENABLE, Account, Change
 from ..auth.steps import ChangeAuth
@@ -162,15 +163,15 @@ def _access_title(desired: DesiredClients) -> str:
 
 def _deliver_files(
     session: ConfirmedSession, desired: DesiredClients, observed: ClientState, deliveries: planner.Deliveries
-) -> dict[Place, str]:
+) -> dict[Place, Finding]:
     """Run each client's stages until one fails; return the failures."""
     fleet, _ = session.client_hosts()
     this_computer = cast(Host, ThisComputer(LAPTOP, desired.cluster.source.absolute().parent))
-    failed: dict[Place, str] = {}
+    failed: dict[Place, Finding] = {}
     for client in desired.cluster.clients:
         stages = {place: stage for place, stage in deliveries.stages.items() if place.client == client.name}
         if stages and (why := trial.try_access(session, desired, observed, client)):
-            failed |= dict.fromkeys(stages, f"keeps its old files, because {why}")
+            failed |= dict.fromkeys(stages, Finding(Failed.code, f"keeps its old files, because {why}"))
             continue
         client_fleet = fleet if client.hosts else replace(fleet, hosts={LAPTOP: this_computer})
         client_session = replace(session, fleet=client_fleet)

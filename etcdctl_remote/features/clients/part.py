@@ -6,7 +6,7 @@ as unfinished (`holds_rebuild_open`) while a place is behind, unless its host is
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -17,7 +17,7 @@ from ...engine.rollout.stability import observe_stable
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, ask_first_member
 from ...engine.session.task_policy import ClientUpdate
-from ...errors import Failed, Problem, Refused, mark_unchanged
+from ...errors import Failed, Problem, Refused, Unreachable, mark_unchanged
 from ...observed.clients.accounts import auth_is_on
 from ...plan.step import Note, Plan
 from ..auth.steps import ChangeAuth
@@ -71,21 +71,20 @@ class ClientsPart(Part):
             advice = [f"when that is fixed, {_advise_finishing(self._update)}"] if shown.left_out else []
             return shown.with_notes(advice)
         from .deliver import STEPS
-        from .state import is_absent
 
         # If the operator was `asked` about the task's own plan, that covers any step that the clients need afterwards.
         announced_steps = STEPS if change.asked else ()
         due = _finish(change.confirm(self, plan).allowing(*announced_steps), self._update)
-        change.holds_rebuild_open |= not all(map(is_absent, due.behind.values()))
+        change.holds_rebuild_open |= any(why.code != Unreachable.code for why in due.behind.values())
         return _with_result(_drop_updated_places(shown, due.behind), due, self._update)
 
     def _lacks_only_absent_hosts(self, shown: Plan) -> bool:
         if not shown.left_out:
             return False
-        from .state import is_absent, observe_directories
+        from .state import observe_directories
 
         _, problems = observe_directories(self._session)
-        return bool(problems) and all(map(is_absent, problems.values()))
+        return {why.code for why in problems.values()} == {Unreachable.code}
 
 
 def change_passwords(session: Session, consent: Consent) -> Plan:
@@ -150,7 +149,7 @@ def _advise_finishing(update: ClientUpdate, *, lacks_users: bool = False) -> str
     return f"run `{'deploy' if needs_users else 'rotate-certs'}`, which finishes the clients' part"
 
 
-def _drop_updated_places(shown: Plan, behind: Mapping[Place, str]) -> Plan:
+def _drop_updated_places(shown: Plan, behind: Iterable[Place]) -> Plan:
     """Correct the `shown` plan: a place that it left out, but that is not `behind`, has got its files after all."""
     still_behind = {str(place) for place in behind}
     notes = [

@@ -9,12 +9,14 @@ from pathlib import Path
 
 from ...desired.host.spec import DirSpec, LinkSpec
 from ...desired.inventory.model import ClientSpec
+from ...errors import Failed
 from ...observed.clients.accounts import MARK
 from ...observed.member import auth
 from ...pki import shared_secrets
 from ...pki.clients.client_certificates import signers
 from ...pki.generation import State
 from ...plan.step import Stage, Step
+from ...values.finding import Finding
 from ..auth.changes import DISABLE, ENABLE, Change, plan_deletions, plan_grants, plan_password_end
 from .delivered import Delivered
 from .desired import DesiredClients, is_superseded, needs_password
@@ -23,6 +25,7 @@ from .state import ClientState, Place, places_of
 from .steps import Reload, WriteClientFiles, WriteFolder
 
 _TITLES = {CERTIFICATE: "certificate", CA: "CAs", ENDPOINTS: "endpoints", PASSWORD: "password"}
+_NOT_YET = Finding(Failed.code, "does not have its new files yet")
 
 
 class UnusableFiles(enum.Enum):
@@ -38,14 +41,14 @@ class Deliveries:
     """A stage for each place that needs files or a reload, in order, and the reason for each place that is left out."""
 
     stages: Mapping[Place, Stage]
-    left_out: Mapping[Place, str]
+    left_out: Mapping[Place, Finding]
     lacks_users: bool = False
     """Whether a place is left out until a task that sets auth, such as `deploy`, creates its user."""
 
     @property
-    def behind(self) -> dict[Place, str]:
+    def behind(self) -> dict[Place, Finding]:
         """The places that do not have their files yet."""
-        return {**dict.fromkeys(self.stages, "does not have its new files yet"), **self.left_out}
+        return {**dict.fromkeys(self.stages, _NOT_YET), **self.left_out}
 
 
 def access(desired: DesiredClients, observed: ClientState) -> list[Change]:
@@ -67,7 +70,7 @@ def deliveries(desired: DesiredClients, observed: ClientState) -> Deliveries:
             if place not in observed.places:
                 continue
             if lockout := _would_lock_out(desired, observed, client, observed.places[place]):
-                left_out[place] = lockout.value
+                left_out[place] = Finding(Failed.code, lockout.value)
                 lacks_users |= lockout is UnusableFiles.NO_USER
             elif steps := tuple(_steps(client, place.host, files, observed.places[place])):
                 stages[place] = Stage(f"Give {client.name} its files on {place.host}", steps)

@@ -11,10 +11,10 @@ from ...engine import tokens
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.progress import LAPTOP
 from ...engine.session.session import Session
-from ...errors import Problem, Refused, Unreachable, message_without_host
+from ...errors import Failed, Problem, Refused, Unreachable, message_without_host
 from ...observed.clients.accounts import Accounts
 from ...observed.state import ClusterState
-from ...values.codes import Coded, code_of
+from ...values.finding import Finding
 from ...values.secret import Login
 from ..auth import admin
 from ..auth.admin import Admin, NoRootAccess
@@ -39,7 +39,7 @@ class ClientState:
 
     cluster_state: ClusterState
     places: Mapping[Place, Delivered]
-    problems: Mapping[Place, str]
+    problems: Mapping[Place, Finding]
     """Why a place cannot get its files, with a hint."""
     admin: Admin | None = None
     """The access to etcd with the role root. None if auth is not used, no member serves, or access is `denied`."""
@@ -70,7 +70,7 @@ def observe(session: Session, logins: Collection[Login]) -> ClientState:
         return ClientState(state, *observe_directories(session), denied=problem)
 
 
-def observe_directories(session: Session) -> tuple[dict[Place, Delivered], dict[Place, str]]:
+def observe_directories(session: Session) -> tuple[dict[Place, Delivered], dict[Place, Finding]]:
     """Look at every place at once. Return the content of each usable place, and the problem of each other one."""
     fleet, unreachable = session.client_hosts()
     clients = {client.name: client for client in session.cluster.clients}
@@ -94,14 +94,9 @@ def observe_directories(session: Session) -> tuple[dict[Place, Delivered], dict[
     )
 
 
-def describe_problem(place: Place, problem: Problem) -> str:
+def describe_problem(place: Place, problem: Problem) -> Finding:
     line = "; ".join(filter(None, (message_without_host(place.host, problem), problem.hint)))
-    return Coded("unreachable", line) if isinstance(problem, Unreachable) else line
-
-
-def is_absent(reason: str) -> bool:
-    """Whether a place is left out only because its host cannot be reached."""
-    return code_of(reason) == Unreachable.code
+    return Finding(Unreachable.code if isinstance(problem, Unreachable) else Failed.code, line)
 
 
 def _refuse_others_files(cluster: ClusterSpec, client: ClientSpec, directory: Delivered) -> None:

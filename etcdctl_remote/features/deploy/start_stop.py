@@ -35,7 +35,6 @@ from ...plan import conditions
 from ...plan.quorum_gate import Risk
 from ...plan.step import Note, Plan, Stage
 from ...plan.unsafe_starts import hosts_to_start
-from ...values.codes import code_of
 from ...values.dangers import Circumstance, Danger
 from ..backups.copy_survey import rank_if_in_doubt
 from ..backups.newer_records import newer_records
@@ -174,9 +173,7 @@ def plan_start(
     if not down:  # there is nothing to start, so say why a running member does not serve
         unhealthy = [why for name, why in unhealthy_notes(cluster, state).items() if name in startable]
     # A host that is merely unreachable does not make the start incomplete: its member may be running.
-    is_blocked = any(
-        name in unsafe or name in state.foreign_hosts or _is_busy(left_out[name]) for name in absent
-    )
+    is_blocked = not {*unsafe, *state.foreign_hosts, *state.busy_hosts}.isdisjoint(absent)
     incomplete = bool(unhealthy) or is_blocked
     title = f"start {cluster.name}"
     stages = (stage,) if down else ()
@@ -230,15 +227,10 @@ def _refuse_old_addresses(cluster: ClusterSpec, state: ClusterState) -> None:
         )
 
 
-def _is_busy(why: str) -> bool:
-    """Whether the reason for leaving a host out is its lock: a command of an earlier run is still at work there."""
-    return code_of(why) == Refused.code
-
-
 def _left_out_note(name: str, why: str, state: ClusterState, *, runs: bool) -> str:
     if runs:
         return f"{name} is running, but {why}; it will not come back after a restart"
-    if _is_busy(why):
+    if name in state.busy_hosts:
         why += "; run `start` again when that has ended"
     elif name in state.unreachable and name not in state.foreign_hosts:
         why += "; it may or may not be running. Make the host reachable, then run `start` again"

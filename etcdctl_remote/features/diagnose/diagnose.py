@@ -147,9 +147,8 @@ def _last_seen(session: Session) -> ClusterState:
     """Return the answers that have arrived so far, for when a slow host holds up the observation."""
     hosts = dict(session.contact.last_seen)
     late = {name: "no answer in time" for name in session.fleet.hosts if name not in hosts}
-    return ClusterState(
-        hosts, late | {name: message_without_host(name, why) for name, why in session.unreachable.items()}
-    )
+    state = session.observer.cluster_state(hosts, failed={}, began=0.0)
+    return replace(state, unreachable={**late, **state.unreachable})
 
 
 def _member(observed: HostState, host: Samples, measured: Samples, log: Log, wal: WalSize) -> MemberEvidence:

@@ -13,7 +13,6 @@ from ...observed.diagnosis.remedies import wording_of
 from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.journal_entries import DataDecision
-from ...values.codes import Coded
 from ...values.finding import Finding
 from ...values.fix import see, steps, when
 from ..backups.copy_survey import rank_if_in_doubt
@@ -59,7 +58,7 @@ def _replacements(session: Session, state: ClusterState, newer: NewerMembers) ->
         yield describe_empty(session.cluster, state, name).of(name)
 
 
-def newer_data_faults(session: Session, state: ClusterState) -> dict[str, Coded]:
+def newer_data_faults(session: Session, state: ClusterState) -> dict[str, Finding]:
     """Say for `health` which members have, or had, writes that the others lack."""
     records = detect_newer_members(session, state)
     ahead = undecided_nodes(records)
@@ -67,7 +66,7 @@ def newer_data_faults(session: Session, state: ClusterState) -> dict[str, Coded]
         name: describe_newer(state, ahead) if name in ahead else given_up(session.cluster, state, name)
         for name in records
     }
-    return {name: replace(fault, fix=see("status")).sentence for name, fault in faults.items()}
+    return {name: replace(fault, fix=see("status")) for name, fault in faults.items()}
 
 
 def _has_lost_data(host: HostState) -> bool:

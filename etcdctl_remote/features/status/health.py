@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping
 from contextlib import closing
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 
 from ... import scripts
@@ -19,6 +19,7 @@ from ...observed.member import answers, etcdctl
 from ...observed.member.member_state import Endpoint
 from ...remote.host import Command, Host
 from ...values.codes import Coded
+from ...values.finding import Finding
 from ..backups.baselines import local_baselines, revision_fall_in
 from ..backups.newer_records import read_records
 
@@ -26,6 +27,13 @@ TIMEOUT = 5
 """Seconds: etcdctl's own default for one command."""
 _NOT_INSTALLED = 127  # the exit code if the host has no etcdctl
 _STATUS = "\n@@status\n"  # separates the two answers of `status/scripts/health.sh`
+
+
+@dataclass(frozen=True, kw_only=True)
+class FaultyEndpoint(EndpointHealth):
+    """A member that is unhealthy, whatever it has answered."""
+
+    fault: Finding
 
 
 def health(session: Session) -> HealthReport:
@@ -68,7 +76,7 @@ def health(session: Session) -> HealthReport:
         remember_fall(session.without(failed_hosts), "health", baselines, fall)
         has_newer_copy = any(fault.code == "newer-data" for fault in faults.values())
         finding = fall_finding(fall, session.cluster.name, see("status") if has_newer_copy else NO_FIX)
-        faults |= dict.fromkeys(serving, finding.sentence)
+        faults |= dict.fromkeys(serving, finding)
     return HealthReport(session.cluster.name, tuple(_with_fault(endpoint, faults) for endpoint in endpoints))
 
 
@@ -88,14 +96,14 @@ def _proves_writes(read: EndpointHealth, status: Endpoint | None) -> bool:
 
 def _differing_members(
     session: Session, reads: Mapping[str, EndpointHealth], statuses: Mapping[str, Endpoint]
-) -> dict[str, Coded]:
+) -> dict[str, Finding]:
     if len({status.revision for status in statuses.values()}) < 2:
         return {}
     from ..compare.revisions import find_gap  # noqa: PLC0415 (equal revisions need no second read)
 
     clients = {name: session.cluster.paths.argv(read.asked_at) for name, read in reads.items()}
     gap = find_gap(session.fleet, statuses, clients)
-    return dict.fromkeys(gap.minority, gap.finding.sentence) if gap else {}
+    return dict.fromkeys(gap.minority, gap.finding) if gap else {}
 
 
 def _has_newer_record(session: Session, statuses: Mapping[str, Endpoint]) -> bool:
@@ -107,9 +115,10 @@ def _has_newer_record(session: Session, statuses: Mapping[str, Endpoint]) -> boo
     return any(status.member_id in recorded for status in statuses.values())
 
 
-def _with_fault(endpoint: EndpointHealth, faults: Mapping[str, Coded]) -> EndpointHealth:
-    fault = faults.get(endpoint.node)
-    return replace(endpoint, healthy=False, error=fault) if fault else endpoint
+def _with_fault(endpoint: EndpointHealth, faults: Mapping[str, Finding]) -> EndpointHealth:
+    if fault := faults.get(endpoint.node):
+        return FaultyEndpoint(**vars(replace(endpoint, healthy=False, error=fault.sentence)), fault=fault)
+    return endpoint
 
 
 def _describe_clusters(statuses: Mapping[str, Endpoint]) -> str:

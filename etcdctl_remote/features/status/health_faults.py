@@ -11,7 +11,6 @@ from ...local.background import start_in_background
 from ...observed.connectivity.setup import Port
 from ...observed.diagnosis.split import describe_split, serves_alone
 from ...observed.state import ClusterState
-from ...values.codes import Coded
 from ...values.finding import Finding, Trait
 from ..backups.newer_records import newer_records
 from ..compare.revisions import observed_gap
@@ -27,7 +26,7 @@ class HealthFaults:
     """By node, the URL to show for a host that has changed its address."""
     split: str
     """Why the members no longer form one cluster; empty if they do."""
-    by_node: dict[str, Coded]
+    by_node: dict[str, Finding]
     """Why a member is unhealthy, whatever it has answered."""
 
 
@@ -43,8 +42,8 @@ def find_faults(session: Session) -> HealthFaults:
         faults |= _closed_to_clients(session, state, [move.node for move in moves])
     no_writes = write_faults(session, state)  # members that serve reads, but take no writes
     gap = comparing.result()  # set if the members stay at different revisions
-    faults |= dict.fromkeys(gap.minority, gap.finding.sentence) if gap else {}
-    faults |= {fault.node: fault.sentence for fault in no_writes}
+    faults |= dict.fromkeys(gap.minority, gap.finding) if gap else {}
+    faults |= {fault.node: fault for fault in no_writes}
     all_serve = state.serving.keys() == state.hosts.keys()
     if state.has_quorum and (not all_serve or newer_records(session.cluster, state)):
         from .doubtful_data import newer_data_faults  # noqa: PLC0415 (a healthy cluster needs none of this)
@@ -52,24 +51,26 @@ def find_faults(session: Session) -> HealthFaults:
         faults |= newer_data_faults(session, state)
     for name, host in state.hosts.items():
         if serves_alone(host):
-            faults[name] = Coded("serves-alone", f"{host.endpoint_error}: see `status`")
+            faults[name] = Finding("serves-alone", f"{host.endpoint_error}: see `status`")
     urls = {move.node: move.topic for move in moves if move.topic}
     return HealthFaults(urls, str(describe_split(state) or ""), faults)
 
 
-def _at_former_addresses(session: Session, moves: Iterable[Finding]) -> Iterator[tuple[str, Coded]]:
+def _at_former_addresses(session: Session, moves: Iterable[Finding]) -> Iterator[tuple[str, Finding]]:
     """Fail each member whose clients use its host's former address, and warn of other uses of that address.
 
     We ask a member on its loopback address, and do not check its certificate's names. So we succeed where clients fail.
     """
     for move in moves:
         if move.has(Trait.BLOCKS_CLIENTS):
-            yield move.node, move.sentence
+            yield move.node, move
         else:
             session.ui.warn(move.sentence)
 
 
-def _closed_to_clients(session: Session, state: ClusterState, left_out: Collection[str]) -> dict[str, Coded]:
+def _closed_to_clients(
+    session: Session, state: ClusterState, left_out: Collection[str]
+) -> dict[str, Finding]:
     """Fail each member that listens at its advertised URL and lets no client in. Warn of other faults on the way there."""
     from ...engine.session.connectivity import follow_connections  # noqa: PLC0415 (needed only for a doubt)
 
@@ -77,4 +78,4 @@ def _closed_to_clients(session: Session, state: ClusterState, left_out: Collecti
     for warning in test.findings(cause for cause in test.causes if not cause.has(Trait.BLOCKS_CLIENTS)):
         session.ui.warn(warning.sentence)
     blocking = (cause for cause in test.causes if cause.has(Trait.BLOCKS_CLIENTS))
-    return {cause.node: next(test.findings([cause])).sentence for cause in blocking}
+    return {cause.node: next(test.findings([cause])) for cause in blocking}

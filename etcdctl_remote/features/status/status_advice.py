@@ -179,7 +179,7 @@ def _outage(cluster: ClusterSpec, state: ClusterState) -> Finding:
         )
     fix = data_loss.advise_start_or_replace(cluster, state)
     if not (state.endpoints or any(host.health.lacks_leader for host in state.hosts.values())):
-        if fix is data_loss.NONE_TO_START:
+        if fix.only_reads:  # there is nothing to start or to rebuild
             return Finding("no-quorum", "no member responds, although all of them run")
         return Finding("no-quorum", "no member responds", fix)
     if data_loss.quorum_has_data(cluster, state) and not data_loss.majority_readdressed(cluster, state):

@@ -36,7 +36,7 @@ from ...engine.session.task_policy import TaskPolicy
 from ...errors import Refused, mark_unchanged
 from ...observed.host.change_record import Author, Entry, InventoryEntry
 from ...plan.step import Plan
-from ...values.codes import Coded, code_of
+from ...values.codes import Coded
 from ...values.dangers import Circumstance, Danger, Purpose
 from ...values.finding import Finding, anywhere
 from ...values.fix import by_hand
@@ -279,14 +279,14 @@ def correct_advice(session: Session, reverts: Sequence[Revert]) -> Iterator[None
         yield
     except Refused as refusal:
         upgrade = next(filter(_is_upgrade, reverts), None)
-        if upgrade and "other-version" in map(code_of, refusal.hosts.values()):
+        if upgrade and "other-version" in refusal.host_codes.values():
             fix = (
                 f'{FETCH}, or set `version: "{upgrade.applied}"` in this one' if len(reverts) == 1 else FETCH
             )
             message = "; ".join(map(str, reverts))
             raise mark_unchanged(Refused(Coded("inventory-outdated", message), fix)) from refusal
         move = next((revert for revert in reverts if node_of_address(revert.key) in refusal.hosts), None)
-        if move and code_of(refusal.hosts[node_of_address(move.key)]) == "members-differ":
+        if move and refusal.host_codes[node_of_address(move.key)] == "members-differ":
             raise mark_unchanged(Refused(Coded("inventory-outdated", str(move)), FETCH)) from refusal
         if refusal.hosts:
             for revert in reverts:

@@ -45,7 +45,8 @@ def without_copies(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
         if not runs_copy:
             return replace(host, members=host.members and tuple(map(with_own_name, host.members)))
         error = f"it runs a copy of {owner}'s data"
-        return replace(host, copy_of=owner, endpoint=None, endpoint_error=error, members=None, listed_by=None)
+        silent = replace(host, endpoint=None, members=None, listed_by=None)
+        return replace(silent, copy_of=owner, endpoint_error=error, no_answer=None)
 
     return replace(state, hosts={name: without_copy(host) for name, host in state.hosts.items()})
 

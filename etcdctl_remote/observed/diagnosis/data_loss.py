@@ -28,7 +28,6 @@ from .start_obstacles import current_obstacle, damaged_database, just_failed, ob
 _PAGE = page("docs/troubleshooting.md")
 GUIDE = f'{_PAGE}, "A member lost its data"'
 ALL_DATA_LOST = f'do not create a new cluster: see {_PAGE}, "All hosts lost their data"'
-NONE_TO_START = see("status").which("tests why they have no quorum although all of them run")
 UNLESS_NEW = (
     "No member has a write-ahead log. If this cluster has ever served, start nothing: "
     "keep its files, and mount its disks, salvage its databases, or restore a backup"
@@ -305,7 +304,7 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
         name for name, host in state.hosts.items() if host.unit.running and not host.health.serves_reads
     ]
     if able >= needed and len(waiting) >= max(voters, able):  # every member runs already
-        return NONE_TO_START
+        return see("status").which("tests why they have no quorum although all of them run")
     if able >= needed or is_new:
         return task
     if state.unreachable:

@@ -282,7 +282,7 @@ def _without_cause(
     if host.may_be_serving:
         return Finding("unhealthy", f"{name} runs, but could not be asked: {host.endpoint_error}")
     fix = data_loss.advise_start(cluster, state, name)
-    all_members_run = fix is data_loss.NONE_TO_START
+    all_members_run = fix.only_reads  # there is nothing to start or to rebuild
     if name in state.up_but_not_serving and (state.has_quorum or (row.unresponsive and all_members_run)):
         return describe_unhealthy(cluster, state, name).of(name)
     if not row.unresponsive or name in data_loss.unowned_data(state):
@@ -339,9 +339,9 @@ def _risks_of_next_start(cluster: ClusterSpec, host: HostState, unused: Sequence
 
 def _copies(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRow]) -> _FindingByRow:
     for row in all_rows:
-        if code := outside_code(state, row.node or ""):
+        if outside_code(state, row.node or ""):
             problem = f"{row.node} is outside the cluster: {row.error}"
-            yield row, replace(state.hints[row.name], code=code, problem=problem)
+            yield row, replace(state.hints[row.name], problem=problem)
         elif copy := describe_cloned_host(state, row.node or ""):
             yield row, copy.of(row.name)
         elif (host := state.hosts.get(row.node or "")) and host.copy_of:

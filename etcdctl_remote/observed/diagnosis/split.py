@@ -3,7 +3,7 @@
 A plain `etcdutl snapshot restore` gives every host a cluster of one, all with the same IDs. `--force-new-cluster` keeps the
 IDs too. kubeadm's first member lists only itself, so without its data it starts again as an empty cluster of one. After
 our restore of an attached cluster, the old and the new ID both count as the cluster's. So we compare member lists instead.
-A *side* is one part of a split cluster. A split is recorded in `endpoint_error`, in place of the member's answer.
+A *side* is one part of a split cluster. A split is recorded in `no_answer`, and described in `endpoint_error`.
 """
 
 from __future__ import annotations
@@ -11,15 +11,14 @@ from __future__ import annotations
 from dataclasses import replace
 from itertools import combinations, permutations
 
-from ...values.codes import Coded, code_of
+from ...values.codes import Coded
 from ...values.finding import Finding
 from ...values.fix import NO_FIX, Fix, by_hand, run, steps, when
 from ...values.quantities import join_words
-from ..state import ClusterState, HostState, quorum
+from ..state import ClusterState, HostState, NoAnswer, quorum
 from .first_identity import FIRST_DATA
 
 _SPLIT = "several-clusters"
-_ALONE_CODE = "serves-alone"
 
 
 def sides_with_quorum(state: ClusterState) -> tuple[tuple[str, ...], ...]:
@@ -77,21 +76,20 @@ def _is_split(state: ClusterState) -> bool:
 def without_answers(state: ClusterState) -> ClusterState:
     """Replace each answer by a description of its side. We cannot know which is right, so no task may act on any."""
     hosts = {
-        name: _without_answer(host, Coded(_SPLIT, _describe_side(host))) for name, host in state.hosts.items()
+        name: _without_answer(host, NoAnswer.SPLIT, Coded(_SPLIT, _describe_side(host)))
+        for name, host in state.hosts.items()
     }
     return replace(state, hosts=hosts)
 
 
-def _without_answer(host: HostState, why: Coded) -> HostState:
-    return replace(
-        host, endpoint=None, members=None, listed_by=None, own_members=(), endpoint_error=why, unasked=True
-    )
+def _without_answer(host: HostState, kind: NoAnswer, why: Coded) -> HostState:
+    silent = replace(host, endpoint=None, members=None, listed_by=None, own_members=())
+    return replace(silent, no_answer=kind, endpoint_error=why, unasked=True)
 
 
 def describe_split(state: ClusterState) -> Finding | None:
     """Name the sides that `without_answers` has described, and say what to do; None if there is no split."""
-    errors = (host.endpoint_error for host in state.hosts.values())
-    sides = [error for error in errors if code_of(error) == _SPLIT]
+    sides = [host.endpoint_error for host in state.hosts.values() if host.no_answer is NoAnswer.SPLIT]
     if not sides:
         return None
     causes = (
@@ -132,7 +130,7 @@ def _advise_on_firewall(state: ClusterState) -> Fix:
 
 def _advise_on_outsiders(state: ClusterState) -> Fix:
     """Say what must precede `recover`, which refuses a host whose cluster ID is not the inventory's."""
-    outsiders = sorted(name for name, why in state.unreachable.items() if code_of(why) == "first-identity")
+    outsiders = sorted(name for name, hint in state.hints.items() if hint.code == "first-identity")
     if not outsiders:
         return NO_FIX
     return steps(
@@ -172,7 +170,7 @@ def lists_only_itself(host: HostState) -> bool:
 
 def serves_alone(host: HostState) -> bool:
     """Whether `without_split` has dropped this host's answers, in favour of a majority's."""
-    return code_of(host.endpoint_error) == _ALONE_CODE
+    return host.no_answer is NoAnswer.SERVES_ALONE
 
 
 def _drop_answer_if_started_empty(state: ClusterState, host: HostState) -> HostState:
@@ -190,7 +188,7 @@ def _drop_answer_if_started_empty(state: ClusterState, host: HostState) -> HostS
         f"it runs as a cluster of its own at revision {host.endpoint.revision}, "
         f"and the majority is at {majority_revision}"
     )
-    return _without_answer(host, Coded(_ALONE_CODE, error))
+    return _without_answer(host, NoAnswer.SERVES_ALONE, Coded("serves-alone", error))
 
 
 def without_split(state: ClusterState) -> ClusterState:

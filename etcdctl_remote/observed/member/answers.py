@@ -73,7 +73,7 @@ class Answers:
 
     def of(self, host: HostState) -> HostState:
         """Add the answers to the observation of the member's host."""
-        return replace(host, **vars(self), zombies=(), endpoint_error="", members_error="")
+        return replace(host, **vars(self), zombies=(), endpoint_error="", no_answer=None, members_error="")
 
 
 class MemberConnections:

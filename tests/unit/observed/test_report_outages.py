@@ -16,7 +16,7 @@ from etcdctl_remote.observed.health import StatusRow
 from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.member.member_state import NO_LEADER
-from etcdctl_remote.observed.state import ClusterState, Data, HostState
+from etcdctl_remote.observed.state import ClusterState, Data, HostState, NoAnswer
 from etcdctl_remote.values.finding import Finding
 from etcdctl_remote.values.fix import on_host
 from tests.unit.observed.host_states import (
@@ -113,7 +113,8 @@ def test_lost_quorum_gives_a_tolerance_of_minus_one() -> None:
 def test_members_whose_metrics_show_no_leader_get_the_same_advice_as_those_with_a_status() -> None:
     with_status = {name: leaderless_host(name) for name in NAMES}
     by_metrics = {
-        name: replace(host, endpoint=None, endpoint_error=NO_LEADER) for name, host in with_status.items()
+        name: replace(host, endpoint=None, endpoint_error=NO_LEADER, no_answer=NoAnswer.LEADERLESS)
+        for name, host in with_status.items()
     }
     report = status_of(by_metrics)
     assert (report.state, report.tolerates) == ("down", -1)

@@ -134,6 +134,8 @@ def texts(value: ast.expr, module: ast.Module) -> Iterator[str]:
             yield from (*texts(value.body, module), *texts(value.orelse, module))
         case ast.Attribute(value=ast.Name(id="Validity")):
             pass  # the verdicts on certificates have a list of their own
+        case ast.Attribute(value=ast.Name(id="Failed" | "Unreachable"), attr="code"):
+            pass  # so have the codes of errors
         case ast.Name(id=name):
             for each in assigned_values(name, find_all(module, ast.Assign)):
                 yield from texts(each, module)

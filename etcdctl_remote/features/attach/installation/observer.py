@@ -15,7 +15,7 @@ from ....desired.inventory.model import ClusterSpec, MemberPlace, Version
 from ....desired.layout import Layout
 from ....engine.installation.discovery.found import FoundEtcd
 from ....engine.session.observer import MetricsListener, Observer, Placement
-from ....errors import NotOurs, Problem, TimedOut, error_text, message_without_host
+from ....errors import NotOurs, Problem, TimedOut, error_text
 from ....etcd.api.gateway import ERRORS, Closing, MemberApi
 from ....local.background import result_within, start_in_background
 from ....observed.certificates.on_node import NodeCertificates
@@ -35,7 +35,7 @@ from ....observed.host.unit_state import UnitConfig, WrongDataDir
 from ....observed.member import answers
 from ....observed.member.matching import case_matched
 from ....observed.member.member_state import NO_LEADER, Served, Wire
-from ....observed.state import ClusterState, Data, HostState, clock
+from ....observed.state import ClusterState, Data, HostState, NoAnswer, clock
 from ....remote.host import Command, Host
 from ....remote.runners import StaticPod, Unit
 from ....values.finding import Finding
@@ -79,10 +79,8 @@ class AttachedObserver(Observer):
         self.contact.last_seen.update(hosts)
         problems = {**self.unreachable, **failed, **self._alone_without_v3_keys(hosts)}
         hosts = {name: host for name, host in hosts.items() if name not in problems}
-        unreachable = {name: message_without_host(name, problem) for name, problem in problems.items()}
         hints = {name: _advise(problem, ClusterState(hosts)) for name, problem in problems.items()}
-        not_ours = frozenset(name for name, problem in problems.items() if isinstance(problem, NotOurs))
-        state = case_matched(self.cluster, ClusterState(hosts, unreachable, began, hints, not_ours))
+        state = case_matched(self.cluster, replace(self.cluster_state(hosts, problems, began), hints=hints))
         state = self._without_zombies(without_split(state), self.connections)
         return self._test_links(self._peer_context, state)
 
@@ -254,7 +252,7 @@ class AttachedObserver(Observer):
             return replace(silent, unasked=(observed.unit.age or 0) > STARTUP_SECONDS), None
         except TimeoutError:
             if self.connections.lacks_leader(host, *member.address_and_port):
-                return replace(observed, endpoint_error=NO_LEADER), None
+                return replace(observed, endpoint_error=NO_LEADER, no_answer=NoAnswer.LEADERLESS), None
             may_serve = observed.health.uncertain and _is_blocked(host, member)  # behind a firewall, say
             return replace(silent, unasked=may_serve), None
         except ERRORS as error:

@@ -6,18 +6,10 @@ from ....console.terminal.tables import Cell, Table
 from ....observed.health import EndpointHealth, HealthReport
 from ....values.codes import code_of
 from ....values.quantities import go_duration
+from ..health import FaultyEndpoint
 
-_DESPITE_ANSWER = (
-    "revision-fell",
-    "data-differs",
-    "newer-data",
-    "new-address",
-    "wrong-certificate",
-    "needs-repair",
-    "client-url-fails",
-    "connection-limit",
-)
-"""The codes of the faults that a member may have although it answers. Their line must not say "failed to commit"."""
+_NO_COMMIT = ("no-writes", "serves-alone")
+"""The only faults whose line may say "failed to commit". With the others, the member has answered."""
 
 
 def health_table(health: HealthReport) -> Table:
@@ -29,7 +21,7 @@ def _health_line(endpoint: EndpointHealth) -> Cell:
     asked_at = f" (asked at {endpoint.asked_at})" if endpoint.asked_at not in ("", endpoint.endpoint) else ""
     if not endpoint.healthy:
         reason = endpoint.error or "no reason given"
-        if code_of(endpoint.error) in _DESPITE_ANSWER:
+        if isinstance(endpoint, FaultyEndpoint) and endpoint.fault.code not in _NO_COMMIT:
             return Cell(f"{endpoint.endpoint} is unhealthy: {reason}", "red")
         failure = "failed to commit proposal" if endpoint.asked else "could not be checked"
         return Cell(f"{endpoint.endpoint} is unhealthy: {failure}: {reason}{asked_at}", "red")

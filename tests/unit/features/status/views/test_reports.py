@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.console.terminal.style import ansi, plain
+from etcdctl_remote.features.status.health import FaultyEndpoint
 from etcdctl_remote.features.status.report import Status
 from etcdctl_remote.features.status.views import reports
 from etcdctl_remote.features.status.views.health import health_document, health_table
@@ -291,3 +292,13 @@ def test_suggested_inventory_lines_keep_their_indentation() -> None:
     assert table_lines[-3:] == [*lines, "1 passed, 1 warned, 0 failed"]
     rows: Any = document(findings)["result"]
     assert [row.get("lines") for row in rows] == [None, list(lines)]
+
+
+@pytest.mark.parametrize(
+    ("code", "lead"), [("data-differs", ""), ("no-writes", "failed to commit proposal: ")]
+)
+def test_health_says_failed_to_commit_only_of_a_fault_that_stops_writes(code, lead) -> None:
+    fault = Finding(code, "its fault")
+    endpoint = FaultyEndpoint("n1", "https://a:2379", healthy=False, error=fault.sentence, fault=fault)
+    text = health_table(HealthReport("demo", (endpoint,))).text(plain)
+    assert text == f"https://a:2379 is unhealthy: {lead}its fault"
