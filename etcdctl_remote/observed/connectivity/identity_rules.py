@@ -11,6 +11,7 @@ from ...values.finding import Finding
 from ...values.fix import Fix, run, steps, when
 from ...values.quantities import join_words
 from ..diagnosis.first_identity import FirstIdentity
+from ..diagnosis.remedies import wording_on
 from ..member.member_state import Member
 from . import differences
 from .cause import IDENTITY, at
@@ -78,7 +79,7 @@ def _former_cluster(member: MemberFacts, ours: Sequence[MemberFacts]) -> Finding
     )
     fix = steps(
         "delete nothing, and first check whether the new cluster has your keys",
-        when("if so", f"stop {node}, move its member/ aside").also(run("replace-node", name=node)),
+        when("if so", f"stop {node}, move its member/ aside").also(_advise_rejoin(member, ours)),
         when("if not", f"{node} may have the only copy of your keys"),
         when("to go back to its data and give up all later writes", go_back.also(run("status"))),
     )
@@ -117,9 +118,13 @@ def _advise_new_start(member: MemberFacts, ours: Sequence[MemberFacts]) -> Fix:
     if member.looks_new and not any(other.may_be_restored for other in ours):
         return _advise_moving(member, member.node)
     move = when("if not", f"stop it, move {member.setup.flags['data-dir']}/member aside")
-    return steps(
-        "find out whether its data has keys that you need", move.also(run("replace-node", name=member.node))
-    )
+    return steps("find out whether its data has keys that you need", move.also(_advise_rejoin(member, ours)))
+
+
+def _advise_rejoin(member: MemberFacts, ours: Sequence[MemberFacts]) -> Fix:
+    """An outsider's installation is not observed, so it is taken to be like the others'."""
+    hosts = (each.observed for each in (member, *ours) if each.observed.installed)
+    return wording_on(*hosts).replace(member.node)
 
 
 def advise_after_correction(evidence: ConnectionEvidence) -> Fix:

@@ -224,7 +224,9 @@ KNOWN_CAUSES: tuple[Cause, ...] = (
     Cause(
         r"failed to delete member from store",
         "its log has the removal of a zombie member, which etcd cannot apply (etcd-io/etcd#20967)",
-        if_ours=run("recover", salvage=True).which("keeps the keys, and writes a new member list"),
+        if_ours=when("if the cluster has no quorum", run("recover", salvage=True)).which(
+            "keeps the keys, and writes a new member list"
+        ),
         kind=Topic.CLUSTER,
     ),
     Cause(

@@ -9,7 +9,7 @@ from ...values.finding import Finding
 from ...values.fix import Fix, by_hand, on_host, run, steps, when
 from ..state import ClusterState, Data, HostState, quorum
 from .copied_data import describe_copied_data
-from .remedies import STOP_ETCD, wording_on
+from .remedies import STOP_ETCD, can_rejoin, wording_on
 
 
 def inventory_cluster_id(state: ClusterState, nodes: int) -> int | None:
@@ -108,7 +108,9 @@ def describe_other_data(state: ClusterState, host: HostState) -> Finding | None:
     if host.endpoint or host.installed is None or host.data is not Data.MEMBER or host.ids_in_log is None:
         return None
     cluster_id, member_id = host.ids_in_log
-    rejoin = run("replace-node", name=host.node).remark("to move this data aside and add it as a new member")
+    rejoin = wording_on(host).replace(host.node)
+    if can_rejoin(host):
+        rejoin = rejoin.remark("to move this data aside and add it as a new member")
     if not host.unit.running and (owner := _owner(state, host, member_id)):
         problem = f"has the data of {owner}, so starting it would run that member twice"
         return Finding("wrong-data", problem, by_hand("put its own data back").or_else(rejoin))

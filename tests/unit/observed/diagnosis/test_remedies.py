@@ -66,6 +66,7 @@ FAULTS = {
     "full": lambda host: replace(as_stopped(host), disk=Disk("/", size=1 << 30, free=0)),
     "emptied": lambda host: replace(as_stopped(host), data=Data.EMPTY, marker=None, ids_in_log=None),
     "runs emptied": lambda host: replace(host, data=Data.EMPTY, marker=None, ids_in_log=None),
+    "other data": lambda host: replace(as_stopped(host), marker=None, ids_in_log=(7, 7)),
     "damaged": lambda host: as_crashed(host, "panic: walpb: crc mismatch"),
     "wrong flag": lambda host: as_crashed(host, "flag provided but not defined: -nope"),
     "older": lambda host: replace(host, endpoint=replace(host.endpoint, version="3.5.1")),
@@ -213,6 +214,8 @@ def test_members_with_different_data(healthy, kind):
         ("kubeadm", "damaged", "data-lost", "`replace-node --name n3`"),
         ("kubeadm", "wrong flag", "unhealthy", "does not support the flag --nope"),
         ("container", "stopped", "unhealthy", "`start`"),
+        ("unit", "other data", "wrong-data", "`replace-node --name n3` to move this data aside"),
+        ("container", "other data", "wrong-data", "`remove-node --name n3`"),
         ("k3s", "emptied", "data-lost", "`remove-node --name n3`"),
     ],
 )
