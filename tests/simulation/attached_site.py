@@ -64,7 +64,7 @@ def _connect_members(terminal, patch):
         all_hosts = terminal.world.observe(None, dials).hosts
         hosts = {name: all_hosts[name] for name in self.fleet.hosts}
         self.contact.last_seen.update(hosts)
-        return without_split(self._cluster_state(hosts, {}, clock()))
+        return without_split(self.cluster_state(hosts, {}, clock()))
 
     patch(session, "locate", lambda cluster, host: found_member(host.machine))
     patch(session, "with_access", lambda cluster, host, member: member)

@@ -226,7 +226,7 @@ def _connect_hosts(terminal: Terminal, patch) -> None:
         state = terminal.world.observe(paths or {}, dials)
         hosts = {name: state.hosts[name] for name in observer.fleet.hosts}
         observer.contact.last_seen.update(hosts)
-        return observer._with_markers(observer._cluster_state(hosts, {}, state.taken_at))
+        return observer._with_markers(observer.cluster_state(hosts, {}, state.taken_at))
 
     def probe_ports(cluster, generation, host):
         return terminal.world.observe({}, [host.name]).hosts[host.name].wire
