@@ -304,7 +304,7 @@ KNOWN_CAUSES: tuple[Cause, ...] = (
         kind=Topic.SETUP,
     ),
     Cause(
-        r"(?<![\w.])(?P<path>/\S+): permission denied",
+        r"(?<![\w.])(?P<path>/\S+?)(?:/\.touch)?: permission denied",  # etcd tests a folder with .touch
         "the user etcd may not read or write {path}",
         "check `namei -l {path}` on {node}, and give etcd's user access",
         _THEN_DEPLOY,

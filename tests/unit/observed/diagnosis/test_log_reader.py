@@ -270,6 +270,11 @@ def test_a_warning_beside_an_unknown_fatal_line_is_not_taken_for_the_cause():
     assert (failure.means, failure.lines, failure.ended) == ("", ("fatal: something new",), True)
 
 
+def test_a_folder_is_blamed_and_not_the_file_with_which_etcd_tests_it():
+    fatal = zap("fatal", "discovery failed", "open /data/.touch: permission denied")
+    assert find_failure("n1", [fatal, FAILED]).means == "the user etcd may not read or write /data"
+
+
 def test_old_warnings_of_a_running_member_explain_nothing():
     warning = json.loads(zap("warn", "prober", "x509: certificate signed by unknown authority"))
     journal = [json.dumps({**warning, "__REALTIME_TIMESTAMP": "1000000000"})]  # logged at second 1000
