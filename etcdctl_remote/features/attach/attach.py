@@ -36,6 +36,7 @@ from ...plan.journal_entries import Baseline, journal_path
 from ...remote.fleet import Fleet
 from ...remote.host import Command
 from ...values import untrusted
+from ...values.finding import sentences
 from ...values.quantities import join_words
 from ..adoption.describe import ports_section, tls_section
 from ..adoption.inventory_yaml import parse_described, ssh_section
@@ -44,6 +45,7 @@ from ..deploy.init import refuse_existing, with_absolute_paths, write_new
 from . import first_start, peer_settings
 from .installation.connections import AttachedConnections, AttachedMember
 from .installation.first_identity import KeepsFirstIdentity, examine_identity
+from .installation.next_start import overrides
 from .installation.observer import AttachedObserver
 from .installation.session import connect_members, find_members, is_denied
 
@@ -170,8 +172,11 @@ def _read_stored_version(session: Session, members: Members) -> Version:
             version = versions.newest(minor)
             session.ui.warn(f"the data tells only that this is etcd {minor}, so the inventory says {version}")
             return version
+    obstacles = sentences({name: next(overrides(member.etcd), None) for name, member in members.items()})
     raise Refused(
-        "no member answers, and no host tells etcd's version; nothing was written", "start one member"
+        "no member answers, and no host tells etcd's version; nothing was written",
+        "start one member",
+        obstacles,
     )
 
 
