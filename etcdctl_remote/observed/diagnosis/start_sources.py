@@ -16,8 +16,8 @@ from posixpath import basename
 
 from ...values import untrusted
 
-_ASSIGNMENT = re.compile(r"""^[ \t]*(\w+)[ \t]*=[ \t]*(?:"([^"]*)"|'([^']*)'|(.*))""", re.M)
-"""A line of an environment file: NAME="value", NAME='value' or NAME=value. Only one of the three value groups is filled."""
+_ASSIGNMENT = re.compile(r"""^[ \t]*(\w+)[ \t]*=[ \t]*(?:"([^"]*)"|'([^']*)')?[ \t]*(.*)""", re.M)
+"""A line of an environment file: NAME="value", NAME='value' or NAME=value. Text after a quote belongs to the value."""
 _VARIABLE = re.compile(r"\$+\{?(\w+)\}?")  # $NAME, ${NAME} or $$NAME
 
 

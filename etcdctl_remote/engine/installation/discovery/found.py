@@ -55,8 +55,10 @@ class FoundEtcd:
     """For each flag that its unit sets by a variable, the name of that variable."""
     shadowed: Mapping[str, str] = field(default_factory=dict)
     """For each flag that its unit also sets as a variable, the `EnvironmentFile=` with it; empty if in the unit."""
+    variable_files: tuple[str, ...] = ()
+    """The `EnvironmentFile=` that its unit names."""
     missing_files: tuple[str, ...] = ()
-    """The `EnvironmentFile=` that its unit names, and that do not exist."""
+    """Those of them that do not exist."""
     unit_files: tuple[str, ...] = ()
     """The paths of its unit and then of its drop-ins."""
     has_own_network: bool = False

@@ -180,6 +180,7 @@ def _declared_etcd(service: FoundService, settings: Mapping[str, SourcedValue]) 
         mounts={} if has_unknown_engine else None,
         program=program[0] if program else "",
         managed_by_us=OUR_VARIABLE in service.facts["show"],
+        variable_files=tuple(map(untrusted.line, variable_files)),
         missing_files=tuple(
             untrusted.line(path) for path in variable_files if f"file {path}" not in service.facts
         ),

@@ -86,9 +86,8 @@ def _find(cluster: ClusterSpec, host: Host) -> FoundEtcd:
         etcd = choose(cluster, host.name, last_resorts)
         if etcd and not etcd.why_settings_unknown and place.data_dir not in (None, etcd.data):
             why = f"{etcd.runner} gives etcd none: it would not use {place.data_dir}"
-            etcd = etcd.without_settings(
-                why, f"put its settings back into {next(iter(etcd.unit_files), etcd.runner)}"
-            )
+            files = " or ".join(etcd.variable_files or etcd.unit_files[:1]) or etcd.runner
+            etcd = etcd.without_settings(why, f"correct its settings in {files}")
     if etcd is None:  # only the inventory can still describe the member
         if not place.data_dir:
             raise _not_found(host.name, scan, place, candidates)

@@ -29,6 +29,11 @@ def test_a_stopped_unit_is_read_with_its_variables_and_despite_a_wrong_flag():
     assert etcd.pid == 0
 
 
+def test_a_comment_after_a_quoted_value_belongs_to_it_as_for_systemd():
+    (etcd,) = candidates(unit("/usr/bin/etcd", variables='ETCD_NAME="a" \r\nETCD_DATA_DIR="/d" # old'))
+    assert etcd.flags == {"name": "a", "data-dir": "/d# old"}
+
+
 def test_a_running_member_has_the_settings_of_its_process():
     (etcd,) = candidates(
         process("etcd", "--name", "at-start") + unit("/usr/bin/etcd --name=edited", pid=ETCD_PID)
@@ -124,6 +129,7 @@ def test_a_unit_that_has_lost_its_settings_is_not_offered_for_a_start():
     assert (etcd.runner.key, etcd.data) == ("store.service", "/d")
     # `overrides` lists what forbids the next start.
     assert "its settings are unknown" in next(overrides(etcd)).problem
+    assert etcd.settings_fix == "correct its settings in /etc/default/etcd"
 
 
 def test_an_open_quote_is_named_with_its_variable_and_file():
