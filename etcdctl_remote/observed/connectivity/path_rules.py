@@ -91,7 +91,9 @@ class Hop:
         if self.url in target.setup.urls(self.side.advertise):
             return f"{target.node} is known to its peers at {self.url}"
         founders = self.source.setup.place("initial-cluster")
-        return f"{self.source.node} knows {target.node} at {self.url}, from {founders} or a member change"
+        return (
+            f"{target.node} is known to {self.source.node} at {self.url}, from {founders} or a member change"
+        )
 
     def cause(
         self, member: MemberFacts, topic: str, problem: str, fix: Fix | str, traits: Trait = Trait.NONE
