@@ -43,7 +43,7 @@ class Problem(Exception):
         self.code = code_of(message) or self.code
         self.message = message
         self.what = message
-        """The message as it was given. `mark_unchanged` adds "nothing was changed" to `message`, but never to this."""
+        """The message without "nothing was changed", for a task that reports it after changes of its own."""
         self.hint = str(hint)
         self.hosts: dict[str, str] = {
             host: text if isinstance(text, str) else text.sentence for host, text in (hosts or {}).items()
@@ -57,6 +57,18 @@ class Problem(Exception):
     def of(cls, finding: Finding) -> Self:
         """Make the problem of a finding the message, and its fix the hint."""
         return cls(finding.description, finding.fix)
+
+    @classmethod
+    def unchanged(
+        cls,
+        message: str,
+        hint: str | Fix = "",
+        hosts: Mapping[str, str | Finding] | None = None,
+        *,
+        rerun: bool = False,
+    ) -> Self:
+        """Make a problem that says "nothing was changed". Never write these words yourself: see `what`."""
+        return mark_unchanged(cls(message, hint, hosts, rerun=rerun))
 
     @property
     def by_host(self) -> dict[str, str]:

@@ -29,8 +29,8 @@ def spool(place: Path) -> Iterator[Path]:
         _sweep(place)
         folder = Path(tempfile.mkdtemp(prefix=PREFIX, dir=place))
     except OSError as error:
-        raise Failed(
-            f"{place}: cannot create a temporary folder for the snapshot: {error.strerror}; nothing was changed",
+        raise Failed.unchanged(
+            f"{place}: cannot create a temporary folder for the snapshot: {error.strerror}",
             "make sure that you can write there, or set XDG_CACHE_HOME to another directory",
         ) from error
     with (folder / "begun").open("w") as lock_file:
@@ -57,8 +57,8 @@ def refuse_full(folder: Path, need: int) -> None:
     """Refuse to start if the file system has less than `need` bytes free."""
     free = shutil.disk_usage(folder).free
     if free < need:
-        raise Failed(
-            f"{folder}: {size(free)} are free, but {size(need)} are needed; nothing was changed",
+        raise Failed.unchanged(
+            f"{folder}: {size(free)} are free, but {size(need)} are needed",
             "free some space there, or set XDG_CACHE_HOME to another directory",
         )
 

@@ -92,11 +92,9 @@ def unpack(content: Secret, place: str) -> StoreArchive:
                 if len(files) > MAX_FILES:
                     raise ValueError(f"more than {MAX_FILES} files")
     except (tarfile.TarError, ValueError, OverflowError, RecursionError) as error:
-        raise UsageError(f"{place} is not a backup of certificates: {error}; nothing was changed") from error
+        raise UsageError.unchanged(f"{place} is not a backup of certificates: {error}") from error
     if len(clusters) != 1:
-        raise UsageError(
-            f"{place} does not contain the certificates of exactly one cluster; nothing was changed"
-        )
+        raise UsageError.unchanged(f"{place} does not contain the certificates of exactly one cluster")
     return StoreArchive(clusters.pop(), files)
 
 

@@ -21,8 +21,8 @@ def read(spec: ExternalSpec) -> tuple[Authority, Authority | None]:
         except ValueError as error:
             errors[str(path)] = str(error)
     if errors:
-        raise UsageError(
-            "the root certificates in `pki.external` cannot be read; nothing was changed",
+        raise UsageError.unchanged(
+            "the root certificates in `pki.external` cannot be read",
             "each file must contain one or more root certificates",
             errors,
         )

@@ -94,9 +94,8 @@ class Passphrase:
             self.known = self._read(purpose, new=new)
         if not self.known.reveal.strip():
             self.known = None
-            raise UsageError(
-                f"the {self.noun} {purpose} is empty; nothing was changed",
-                f"give a {self.noun} that is not empty",
+            raise UsageError.unchanged(
+                f"the {self.noun} {purpose} is empty", f"give a {self.noun} that is not empty"
             )
         return self.known
 
@@ -133,7 +132,7 @@ class Passphrase:
             )
         typed = self.ask(f"{'New passphrase' if new else self.noun.capitalize()} {purpose}")
         if new and self.ask(f"Repeat the new passphrase {purpose}") != typed:
-            raise UsageError("the two passphrases differ; nothing was changed", "run the task again")
+            raise UsageError.unchanged("the two passphrases differ", "run the task again")
         return typed
 
     def _hint(self) -> str:
@@ -216,9 +215,7 @@ class Keyring:
     def prove(self, sealed: bytes, key: Secret, place: str) -> None:
         """Decrypt what was just encrypted; UsageError if the result is not the key."""
         if self._open(sealed, place) != key:
-            raise UsageError(
-                f"{place}: a test decryption did not return the original key; nothing was changed"
-            )
+            raise UsageError.unchanged(f"{place}: a test decryption did not return the original key")
 
     def _open(self, content: bytes, place: str) -> Secret:
         _require_age_file(content, place)
@@ -266,8 +263,8 @@ def decrypt(content: bytes, place: str, by: Secret | Path, ask: Ask | None = Non
         return Secret(pyrage.decrypt(content, read_identities(by, ask)))
     except pyrage.DecryptError as error:
         how = "the passphrase" if isinstance(by, Secret) else f"the identity {by}"
-        raise UsageError(
-            f"cannot decrypt {place}: {how} is wrong, or the file is damaged ({error}); nothing was changed",
+        raise UsageError.unchanged(
+            f"cannot decrypt {place}: {how} is wrong, or the file is damaged ({error})",
             "run the task again with the right passphrase or identity",
         ) from error
 
@@ -281,9 +278,9 @@ def _passphrase_decrypt(content: bytes, place: str, passphrase: str) -> Secret:
             if "Excessive work" not in str(error):
                 raise
             time.sleep(PAUSE)
-    raise UsageError(
+    raise UsageError.unchanged(
         f"cannot decrypt {place}: this computer is too busy, "
-        "or much slower than the one that encrypted the file; nothing was changed",
+        "or much slower than the one that encrypted the file",
         "run the task again when this computer is less busy",
     )
 
@@ -292,7 +289,7 @@ def _decode(passphrase: Secret) -> str:
     try:
         return passphrase.reveal.decode()
     except UnicodeDecodeError:
-        raise UsageError("the passphrase is not UTF-8 text; nothing was changed") from None
+        raise UsageError.unchanged("the passphrase is not UTF-8 text") from None
 
 
 def parse_recipient(text: str) -> object:

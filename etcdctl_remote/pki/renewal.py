@@ -192,10 +192,10 @@ def refuse_other_nodes(generation: Generation, cluster: ClusterSpec, advice: str
     stored_nodes = ", ".join(
         f"{node} ({', '.join(sorted(names))})" for node, names in sorted(stored_addresses.items())
     )
-    raise Refused(
+    raise Refused.unchanged(
         f"certs/{cluster.name} belongs to a cluster on {stored_nodes}, "
         f"but {cluster.source} has none of these addresses. "
-        f"It lists {', '.join(f'{node} ({address})' for node, address in advertised.items())}; nothing was changed",
+        f"It lists {', '.join(f'{node} ({address})' for node, address in advertised.items())}",
         f"{advice}. For a different cluster, "
         "use another `cluster:` name or put its inventory in its own folder. "
         f"If the old cluster is gone for good, move certs/{cluster.name} aside",

@@ -173,9 +173,8 @@ def _create_successors(
         peer = successors.peer if "peer" in which else present.own_peer
         successors = Authorities(client, peer)
     if not _added_cas(present, successors):
-        raise Refused(
-            f"the files in `pki.external` contain only the CAs that {cluster.name} already trusts; "
-            "nothing was changed",
+        raise Refused.unchanged(
+            f"the files in `pki.external` contain only the CAs that {cluster.name} already trusts",
             "put the root of the new CA into `trust` or `peer_trust`, and have the new CA sign the requests",
         )
     return successors

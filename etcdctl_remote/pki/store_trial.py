@@ -6,7 +6,7 @@ import os
 import tempfile
 from pathlib import Path
 
-from ..errors import Refused, mark_unchanged
+from ..errors import Refused
 from ..local import disk
 
 _HINT = (
@@ -24,7 +24,7 @@ def refuse_unsuitable_folder(root: Path) -> None:
     except OSError as error:
         fault = error.strerror or str(error)
     if fault:
-        raise mark_unchanged(Refused(f"the new certificates cannot be saved in {folder}: {fault}", _HINT))
+        raise Refused.unchanged(f"the new certificates cannot be saved in {folder}: {fault}", _HINT)
 
 
 def _try_writing(folder: Path) -> str:

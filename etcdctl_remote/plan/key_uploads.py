@@ -21,6 +21,6 @@ def refuse_recorded(fleet: Fleet, plan: Plan) -> None:
                 lambda host: host.refuse_recorded(), recipients, "checking whether keys can be sent safely"
             )
         except Refused as refused:
-            raise Refused(
-                "private keys cannot be sent safely; nothing was changed", refused.hint, refused.by_host
+            raise Refused.unchanged(
+                "private keys cannot be sent safely", refused.hint, refused.by_host
             ) from refused

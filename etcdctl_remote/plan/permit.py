@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 
-from ..errors import Refused, mark_unchanged
+from ..errors import Refused
 from ..observed.health import MemberView
 from ..observed.state import ClusterState
 from ..values.codes import Coded, with_code_of
@@ -107,7 +107,7 @@ def refuse_closed_gates(plan: Plan) -> None:
     for stage in plan.stages:
         if isinstance(stage.gate, Permit) and (refusals := stage.gate.lasting_refusals):
             message = with_code_of(refusals[0], f"{stage.title}: {'; '.join(refusals)}")
-            raise mark_unchanged(Refused(message, "fix that first, then run the task again"))
+            raise Refused.unchanged(message, "fix that first, then run the task again")
 
 
 def without_recent_boots(state: ClusterState) -> ClusterState:
@@ -156,7 +156,7 @@ def refuse_unpermitted(plan: Plan) -> None:
         for step in stage.steps:
             intent = step.disturbs
             if intent and not (isinstance(stage.gate, Permit) and stage.gate.covers(intent)):
-                raise Refused(
-                    f"{stage.title}: the plan has no safety check for '{intent.act} {intent.target}'; nothing was changed",
+                raise Refused.unchanged(
+                    f"{stage.title}: the plan has no safety check for '{intent.act} {intent.target}'",
                     "this is a bug in etcdctl-remote: please report it with this message",
                 )

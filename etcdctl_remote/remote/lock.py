@@ -205,11 +205,11 @@ def _no_majority_error(left_out: Mapping[str, Problem], node_count: int) -> Prob
     problem = gather(left_out, "take the lock")
     if len(left_out) == 1:  # one host's own error says it best
         return problem
-    message = f"{len(left_out)} of {node_count} hosts cannot be locked, and the task needs a majority; nothing was changed"
+    message = f"{len(left_out)} of {node_count} hosts cannot be locked, and the task needs a majority"
     hint = problem.hint
     if isinstance(problem, Unreachable):
         hint += "; if the hosts are lost for good, `status` shows how to recover the cluster"
-    return type(problem)(message, hint, problem.hosts)
+    return type(problem).unchanged(message, hint, problem.hosts)
 
 
 def _take(lock: Lock, tell: Callable[[str], None], host: Host) -> None:

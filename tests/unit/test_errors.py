@@ -9,11 +9,13 @@ import http.client
 import itertools
 import json
 import ssl
+from pathlib import Path
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+import etcdctl_remote
 from etcdctl_remote import errors
 from etcdctl_remote.errors import (
     CommandFailed,
@@ -28,7 +30,6 @@ from etcdctl_remote.errors import (
     UsageError,
     attribute_to_host,
     gather,
-    mark_unchanged,
     none_reached,
     set_host,
 )
@@ -193,8 +194,16 @@ def test_secret_is_redacted_and_compared_by_content() -> None:
 
 
 def test_the_claim_that_nothing_was_changed_can_be_left_out() -> None:
-    problem = mark_unchanged(Refused("n1 does not serve"))
+    problem = Refused.unchanged("n1 does not serve")
     assert (problem.message, problem.what) == ("n1 does not serve; nothing was changed", "n1 does not serve")
+
+
+def test_no_message_ends_with_that_claim_in_its_own_words() -> None:
+    """`deploy` and `upgrade` quote the refusal of a later phase, and the claim would then be false."""
+    package = Path(etcdctl_remote.__file__).parent
+    claiming = {path.name for path in package.rglob("*.py") if '; nothing was changed"' in path.read_text()}
+    # Beside `errors.py`: the first line of a list, and a hint.
+    assert claiming == {"errors.py", "consent.py", "installation_checks.py", "inventory_version.py"}
 
 
 def test_running_again_is_advised_once() -> None:

@@ -75,8 +75,8 @@ def keep_own_hosts(session: Session, policy: TaskPolicy, token: str | None, *, t
         for name, host in hosts.items()
         if (reason := ownership.foreign_data_reason(cluster, host, token or host.token or ""))
     }
-    raise NotOurs(
-        f"{cluster.source} lists hosts that do not belong to the cluster {cluster.name}; nothing was changed",
+    raise NotOurs.unchanged(
+        f"{cluster.source} lists hosts that do not belong to the cluster {cluster.name}",
         hint,
         dict(sorted((foreign_data | foreign).items())),
     )
@@ -87,14 +87,14 @@ def _refuse_whole_cluster(
 ) -> None:
     """Refuse a wrong store, and a cluster that awaits its adoption. `others` are the other installations."""
     if ownership.store_is_wrong(cluster, token, hosts.values()):
-        raise NotOurs(
-            f"{cluster.name} was not deployed with the certificates in certs/{cluster.name}; nothing was changed",
+        raise NotOurs.unchanged(
+            f"{cluster.name} was not deployed with the certificates in certs/{cluster.name}",
             f"{lost_certificates.advise_restore(cluster)}. A restore moves the current folder aside. If these hosts "
             "belong to another cluster with the same name, put the right hosts in `nodes` instead",
         )
     if cluster.paths.config == Layout.ADOPTED_CONFIG and others.keys() == hosts.keys():
-        raise NotOurs(
-            f"{cluster.name} is not adopted yet; nothing was changed",
+        raise NotOurs.unchanged(
+            f"{cluster.name} is not adopted yet",
             f"run `adopt` to take it over. If members are down, first {advise_attached_repair(cluster)}",
             others,
         )

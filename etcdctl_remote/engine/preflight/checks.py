@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from ...desired.inventory.model import ClusterSpec
-from ...errors import CommandFailed, Problem, Refused, SudoFailed, mark_unchanged
+from ...errors import CommandFailed, Problem, Refused, SudoFailed
 from ...observed.connectivity import firewall
 from ...observed.connectivity.connections import Trial, among
 from ...observed.host.findings import CheckResult, Grade, failed_check
@@ -129,12 +129,10 @@ def refuse_failing(
         if finding.result is Grade.FAIL and not _is_ignored(finding, scope, leaving):
             by_node.setdefault(finding.node, []).append(f"{finding.check}: {finding.message}")
     if by_node:
-        raise mark_unchanged(
-            Refused(
-                f"{cluster.name} cannot be deployed because host checks failed",
-                "fix the problems listed above; `check` shows the results of all checks",
-                {node: "\n      ".join(messages) for node, messages in by_node.items()},
-            )
+        raise Refused.unchanged(
+            f"{cluster.name} cannot be deployed because host checks failed",
+            "fix the problems listed above; `check` shows the results of all checks",
+            {node: "\n      ".join(messages) for node, messages in by_node.items()},
         )
 
 

@@ -219,8 +219,8 @@ def _fetch_sum(sums: Download, path: Path) -> str:
             file.write(text.encode())
         return sums_by_file[path.name]
     if sums_by_file and text.endswith("\n") and sums.end_is_marked:  # the list is certainly complete
-        raise UsageError(
-            f"{sums.url}: has no checksum for {path.name}; nothing was changed",
+        raise UsageError.unchanged(
+            f"{sums.url}: has no checksum for {path.name}",
             f"check that this version exists for that architecture, {BY_HAND}",
         )
     defect = "may be cut off" if sums_by_file else "is cut off, or is not a list of checksums"

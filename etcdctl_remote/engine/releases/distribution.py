@@ -97,8 +97,8 @@ def choose_packages(
         name: str(offer) for name, offer in offers.items() if has[name] is None and name not in matching
     }
     if unavailable:
-        raise UsageError(
-            f"the distribution does not offer etcd {version} on every host; nothing was changed",
+        raise UsageError.unchanged(
+            f"the distribution does not offer etcd {version} on every host",
             "choose the version that the hosts offer, or remove `release.from` to download etcd's own release",
             unavailable,
         )

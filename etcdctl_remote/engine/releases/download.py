@@ -13,7 +13,7 @@ from typing import IO
 from urllib.error import HTTPError, URLError
 from urllib.parse import urlsplit
 
-from ...errors import Failed, Problem, UsageError, mark_unchanged
+from ...errors import Failed, Problem, UsageError
 from ...values.quantities import size
 from ...values.secret import Login
 from ...values.untrusted import line
@@ -164,7 +164,7 @@ class Download:
         is_absent = code in ABSENT and isinstance(error, HTTPError)  # a tunnel's 404 is only the proxy's
         if code in NEEDS_LOGIN or is_absent:
             login_hint = f"check the password in `release.url`, or {LOGIN_HINT}" if self.login else LOGIN_HINT
-            return mark_unchanged(UsageError(message, login_hint if code in NEEDS_LOGIN else version_hint))
+            return UsageError.unchanged(message, login_hint if code in NEEDS_LOGIN else version_hint)
         if self._is_temporary(error):
             return Failed(message, f"run the task again later, {BY_HAND}")
         if other_host:

@@ -52,8 +52,8 @@ def require_certificates(session: Session) -> Generation:
 def require_generation(cluster: ClusterSpec, generation: Generation | None) -> Generation:
     """Return the loaded certificates; raises Refused, with advice, if there are none."""
     if generation is None:
-        raise Refused(
-            f"the certificates of {cluster.name} are not in certs/{cluster.name}; nothing was changed",
+        raise Refused.unchanged(
+            f"the certificates of {cluster.name} are not in certs/{cluster.name}",
             f"{advise_restore(cluster)}. For a new cluster, `certs.init` or `deploy` creates them",
         )
     return generation
@@ -98,9 +98,8 @@ def refuse_lacking(cluster: ClusterSpec, generation: Generation) -> None:
         if (node.name, kind) not in generation.leaves and generation.authorities.signer(kind).key_lost
     ]
     if names := list(dict.fromkeys(lacking)):
-        raise Refused(
-            f"the certificates of {', '.join(names)} are not on this computer, and the CA key to sign new ones is lost; "
-            "nothing was changed",
+        raise Refused.unchanged(
+            f"the certificates of {', '.join(names)} are not on this computer, and the CA key to sign new ones is lost",
             f"run {FROM_HOSTS} if the hosts still have them. Otherwise remove those nodes until the new CAs are in "
             f"place: run {', '.join(f'`remove-node --name {name}`' for name in names)}, then `rotate-certs --ca`. "
             "When that has finished, put the nodes back into the inventory and run `add-node`",
@@ -116,9 +115,9 @@ def refuse_lost(desired: DesiredState, state: ClusterState) -> None:
         if host.marker and host.marker.cluster == cluster.name
     ]
     if desired.generation.new_authorities and members:
-        raise Refused(
+        raise Refused.unchanged(
             f"{', '.join(members)} {'is a member' if len(members) == 1 else 'are members'} of {cluster.name}, but there is "
-            "no CA on this computer; nothing was changed",
+            "no CA on this computer",
             advise_restore(cluster),
         )
 

@@ -65,9 +65,8 @@ def refuse_no_quorum(cluster: ClusterSpec, state: ClusterState) -> None:
             for name, host in state.hosts.items()
         }
         why |= state.unreachable
-        raise Refused(
-            f"{cluster.name}: no member responds to a linearizable read, so the member list is unknown; "
-            "nothing was changed",
+        raise Refused.unchanged(
+            f"{cluster.name}: no member responds to a linearizable read, so the member list is unknown",
             f"`status` shows what is wrong. Get the quorum back first: {data_loss.advise_start_or_replace(cluster, state)}",
             why,
         )
@@ -159,8 +158,8 @@ def choose_voter(state: ClusterState, but: Collection[str] = ()) -> tuple[str, t
     candidates.sort(key=lambda name: (bool(state.hosts[name].missing_files), name != state.leader))
     config = state.hosts[candidates[0]].installed if candidates else None  # its installed etcd
     if config is None:
-        message = "no other member responds, so the request cannot be sent; nothing was changed"
-        raise Refused(message, "see `status`")
+        message = "no other member responds, so the request cannot be sent"
+        raise Refused.unchanged(message, "see `status`")
     return candidates[0], config.argv
 
 

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
-from ...errors import Refused, mark_unchanged
+from ...errors import Refused
 from ...observed.connectivity import wire
 from ...observed.diagnosis.remedies import is_started_by_hand, runner_on
 from ...observed.diagnosis.start_obstacles import obstacles
@@ -44,7 +44,7 @@ def require_runner(host: HostState) -> Stoppable:
     runner = Unit(host.old_unit) if host.old_unit else runner_on(host)
     if is_started_by_hand(host) or not isinstance(runner, Stoppable):
         message = f"{host.node}: etcd runs in {runner}, which only its owner stops and starts"
-        raise mark_unchanged(Refused(message, f"to start it, {runner.advise_start(host.node)}"))
+        raise Refused.unchanged(message, f"to start it, {runner.advise_start(host.node)}")
     return runner
 
 
@@ -128,7 +128,7 @@ def refuse_obstacles(
         # `overrides` are settings outside our unit with which a start is forbidden, although it may work.
         verb = "must" if any(state.hosts[name].overrides for name in reasons) else "would"
         message = Coded("needs-repair", f"{', '.join(reasons)} {verb} not start again after a stop")
-        raise mark_unchanged(Refused(message, hint, reasons))
+        raise Refused.unchanged(message, hint, reasons)
 
 
 def stop_all_stages(

@@ -228,7 +228,7 @@ def read_moved_aside(cluster: ClusterSpec, note: RestoreNote, observe: Observe) 
     identity = f"{place}/{IDENTITY}"
     state = observe(dict.fromkeys(note.hosts, (member, whole, identity)))
     if lost := {name: why for name, why in state.unreachable.items() if name in note.hosts}:
-        raise Unreachable("not every host could be checked; nothing was changed", "run the task again", lost)
+        raise Unreachable.unchanged("not every host could be checked", "run the task again", lost)
     paths_by_host = {name: state.hosts[name].paths for name in note.hosts}
     return {
         name: MovedAside(member in paths, _read_cluster_id(name, identity, paths.get(identity)))
@@ -241,8 +241,8 @@ def _read_cluster_id(node: str, path: str, identity: PathState | None) -> int:
     if identity is None:
         return 0
     if identity.text is None:
-        raise Refused(
-            f"{node}: cannot read {path}, which identifies the data next to it; nothing was changed",
+        raise Refused.unchanged(
+            f"{node}: cannot read {path}, which identifies the data next to it",
             f"run `sudo ls -ld {path}` on {node}: it must be a regular file with the same owner as the data",
         )
     try:
@@ -275,11 +275,11 @@ def refuse_task(cluster: ClusterSpec, note: RestoreNote | None, policy: TaskPoli
 def refuse_unfinished(cluster: ClusterSpec, note: RestoreNote | None) -> None:
     if note is None or not note.switching:
         return
-    message = Coded("restore-unfinished", f"{note} has not finished; nothing was changed")
+    message = Coded("restore-unfinished", f"{note} has not finished")
     if not has_store(cluster):  # an attached cluster has no `deploy`
-        raise Refused(message, unfinished(note).advice)
+        raise Refused.unchanged(message, unfinished(note).advice)
     path = cluster.paths.restore_note
-    raise Refused(
+    raise Refused.unchanged(
         message,
         f"{unfinished(note).advice}. If `start` refuses and asks for `deploy`, first run `sudo mv {path} {path}.aside` "
         "on every host. That keeps the current data, but `restore --undo` is then no longer possible",

@@ -208,9 +208,9 @@ def refuse_lost_revocations(desired: DesiredState, state: ClusterState) -> None:
         if missing := [file for file in lists if file not in in_store]:
             lacking[name] = f"runs with {', '.join(missing)}"
     if lacking:
-        raise Refused(
+        raise Refused.unchanged(
             f"certs/{desired.cluster.name} is older than a revocation: it lacks a list of revoked certificates that the "
-            "members use. Without that list they would reject every connection; nothing was changed",
+            "members use. Without that list they would reject every connection",
             f"restore the newer certs folder (`certs.restore --from FILE`). If it is lost, {_import_advice(desired, state)}",
             lacking,
         )
@@ -221,9 +221,8 @@ def refuse_lost_revocations(desired: DesiredState, state: ClusterState) -> None:
 def refuse_other_secrets(desired: DesiredState, state: ClusterState) -> None:
     """Refuse a store that lacks the nodes' JWT key or their login: members and tasks would be denied."""
     if other := other_secrets(desired.cluster, desired.generation, state):
-        raise Refused(
-            f"certs/{desired.cluster.name} is older than etcd's auth: it lacks secrets that the nodes use; "
-            "nothing was changed",
+        raise Refused.unchanged(
+            f"certs/{desired.cluster.name} is older than etcd's auth: it lacks secrets that the nodes use",
             "restore the newer certs folder (`certs.restore --from FILE`), or run `certs.restore --from-hosts`, which "
             "adds them to this one",
             other,
@@ -256,9 +255,9 @@ def _refuse_older_lists(desired: DesiredState, state: ClusterState) -> None:
         if lines:
             reasons[name] = "; ".join(lines)
     if reasons:
-        raise Refused(
+        raise Refused.unchanged(
             f"certs/{desired.cluster.name} is older than a revocation: its list lacks certificates that are revoked on "
-            "the nodes. They would be accepted again; nothing was changed",
+            "the nodes. They would be accepted again",
             f"restore the newer certs folder (`certs.restore --from FILE`). If it is lost, {_import_advice(desired, state)}",
             reasons,
         )

@@ -138,7 +138,7 @@ class Consent:
         """Ask. Refuse a yes if the inventory was edited meanwhile, or if the plan has gone stale."""
         asked_at = self.clock()
         if not says_yes():
-            raise Declined("not confirmed; nothing was changed")
+            raise Declined.unchanged("not confirmed")
         self.refuse_edited_inventory()
         if self.clock() - asked_at > STALE:
             raise Refused(

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from ...errors import Damaged, mark_unchanged
+from ...errors import Damaged
 from ...values import untrusted
 from ..api import protobuf
 from .bbolt import Database, Entry, Malformed
@@ -52,7 +52,7 @@ class Revision(NamedTuple):
         value = fields.get(_VALUE, b"")
         if not isinstance(value, bytes) or protobuf.message(fields) != self.encoded:
             message = f"the backup's entry for {untrusted.key(self.key)} is damaged"
-            raise mark_unchanged(Damaged(message, _CHOOSE_ANOTHER))
+            raise Damaged.unchanged(message, _CHOOSE_ANOTHER)
         return value, bool(fields.get(_LEASE))
 
 
@@ -101,7 +101,7 @@ class Revisions:
                 yield from self._read(Database(file))
         except Malformed as error:
             message = f"{self._path.name} is not a sound database of etcd: {error}"
-            raise mark_unchanged(Damaged(message, _CHOOSE_ANOTHER)) from error
+            raise Damaged.unchanged(message, _CHOOSE_ANOTHER) from error
 
     def count_keys(self) -> int:
         """Read all revisions, and count the keys that exist at the last."""

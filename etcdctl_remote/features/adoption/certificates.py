@@ -39,8 +39,8 @@ def build_generation(
     now = datetime.now(UTC)
     formed = current.formed if current else None  # the cluster that this store has seen running
     if formed and state.cluster_ids and formed.cluster_id not in state.cluster_ids:
-        raise Refused(
-            f"certs/{cluster.name} belongs to another {formed}; nothing was changed",
+        raise Refused.unchanged(
+            f"certs/{cluster.name} belongs to another {formed}",
             "use another `cluster:` name, or put this inventory into its own folder. If this cluster was "
             f"restored or recovered during an adoption, run `adopt --undo`, move certs/{cluster.name} aside, and run "
             "`adopt` again",
@@ -132,8 +132,8 @@ def _add_key(
     if port in local_cas and local_cas[port].parsed == ca.parsed:
         return replace(ca, key=local_cas[port].key)
     if port in imported:
-        raise UsageError(
-            f"{imported[port].common_name!r} did not sign the members' {port} certificates; nothing was changed",
+        raise UsageError.unchanged(
+            f"{imported[port].common_name!r} did not sign the members' {port} certificates",
             f"import {ca.common_name!r} instead, or leave the flag out",
         )
     return ca

@@ -31,8 +31,8 @@ def finish(session: Session, consent: Consent) -> Plan:
     not_adopted = [name for name, host in state.hosts.items() if not (taken_over(host) and host.unit.digest)]
     if not_adopted:
         verb = "does" if len(not_adopted) == 1 else "do"
-        message = f"{', '.join(not_adopted)} {verb} not run from our unit; nothing was changed"
-        raise Refused(Coded("adoption-unfinished", message), "run `adopt` first")
+        message = f"{', '.join(not_adopted)} {verb} not run from our unit"
+        raise Refused.unchanged(Coded("adoption-unfinished", message), "run `adopt` first")
     undoable = [name for name, host in state.hosts.items() if old_unit(host)]  # they keep an undo record
     files = session.fleet.each(  # `unowned`: by any package
         lambda host: observe_old_files(host, state.hosts[host.name]).unowned, undoable, doing="list old files"

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from ... import scripts
 from ...desired.layout import Layout
-from ...errors import Refused, mark_unchanged
+from ...errors import Refused
 from ...observed.diagnosis.overrides import FORBIDDEN_FLAGS
 from ...observed.state import ClusterState
 from ...remote.fleet import Fleet
@@ -44,4 +44,4 @@ def refuse_forced_start(fleet: Fleet, state: ClusterState, running: RunningMembe
     answers = fleet.each(search, tuple(state.hosts), doing="read the old settings")
     if forced := {name: message for name, message in answers.items() if message}:
         message = Coded("needs-repair", f"the old unit of {', '.join(forced)} must not be started")
-        raise mark_unchanged(Refused(message, "remove that setting, then run the task again", forced))
+        raise Refused.unchanged(message, "remove that setting, then run the task again", forced)

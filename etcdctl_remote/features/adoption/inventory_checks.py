@@ -40,8 +40,8 @@ def refuse(cluster: ClusterSpec, state: ClusterState, running: RunningMembers) -
             )
         changes = {name: "; ".join(_changes(cluster, name, etcd)) for name, etcd in running.items()}
     if any(changes.values()):
-        raise Refused(
-            Coded("not-adoptable", "the inventory differs from what runs; nothing was changed"),
+        raise Refused.unchanged(
+            Coded("not-adoptable", "the inventory differs from what runs"),
             "an adoption changes only the manager: make the inventory match, and change it afterwards. To have a new one "
             f"written, run {adopt_command(cluster)}",
             {name: message for name, message in changes.items() if message},
@@ -57,10 +57,8 @@ def refuse_shared_config(desired: DesiredState, state: ClusterState) -> None:
         for name, host in state.hosts.items()
     }
     if unfit := host_setup.shared_directory_unfit(desired, replace(state, hosts=hosts)):
-        message = Coded(
-            "not-adoptable", "etcdctl-remote cannot have its directories to itself; nothing was changed"
-        )
-        raise Refused(message, "follow the advice for each host", unfit)
+        message = Coded("not-adoptable", "etcdctl-remote cannot have its directories to itself")
+        raise Refused.unchanged(message, "follow the advice for each host", unfit)
 
 
 def _settings(cluster: ClusterSpec, node: NodeSpec) -> dict[str, str]:

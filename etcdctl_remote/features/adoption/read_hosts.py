@@ -68,4 +68,4 @@ def refuse_unadoptable(hint: str = "") -> Iterator[None]:
     try:
         yield
     except ValueError as error:
-        raise mark_unchanged(Refused(Coded("not-adoptable", str(error)), hint)) from None
+        raise Refused.unchanged(Coded("not-adoptable", str(error)), hint) from None

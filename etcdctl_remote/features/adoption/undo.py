@@ -139,8 +139,8 @@ def _refuse_changed(session: Session, state: ClusterState) -> None:
     )
     changes = {name: _describe_change(cluster, state.hosts[name], files[name]) for name in adopted}
     if reasons := {name: change for name, change in changes.items() if change}:
-        raise Refused(
-            Coded("not-adoptable", f"{cluster.name} cannot be given back; nothing was changed"),
+        raise Refused.unchanged(
+            Coded("not-adoptable", f"{cluster.name} cannot be given back"),
             "after a change of settings or user, put back what `adopt` wrote, run `deploy`, then run the task again. "
             "After `adopt --finish`, an upgrade, a new log in `paths.wal`, `tls.peers: on`, `auth: true` or new CAs there "
             "is no way back",

@@ -76,8 +76,8 @@ def rewrite_attached(
     discovered = _look_at(named_hosts, request, ui)
     ids = {etcd.member.cluster_id for etcd in discovered.members.values()}
     if attached.cluster_id is not None and ids != {attached.cluster_id}:
-        raise Refused(
-            f"the hosts have another cluster than {path} names; nothing was changed",
+        raise Refused.unchanged(
+            f"the hosts have another cluster than {path} names",
             "if it was restored, set `cluster_id` there to the ID that `status` shows",
         )
     old_text = editing.read_document(path).text
@@ -159,7 +159,7 @@ def _find_unnamed_members(
     """Report members whose host the operator did not give. We never connect to an address from a member list alone."""
     ids = [host.member_id for host in state.hosts.values() if host.member_id]
     if len(set(ids)) < len(ids):
-        raise UsageError("two of the hosts are the same member; nothing was changed", "name each host once")
+        raise UsageError.unchanged("two of the hosts are the same member", "name each host once")
     if unnamed := [member for member in state.members if member.id not in ids and member.started]:
         unnamed_hosts = [urlsplit(url).hostname or "" for member in unnamed for url in member.peer_urls[:1]]
         flags = [*ssh_section(login).items(), *(("host", host) for host in (*hosts, *unnamed_hosts))]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ...errors import Refused, mark_unchanged
+from ...errors import Refused
 from ...observed.data.copies import CopyKind, CopyRanking, DataCopy, is_provably_newer
 from ...observed.diagnosis.best_copy import advise_rebuild, command_for, describe
 from ...observed.diagnosis.remedies import RESTORE
@@ -26,9 +26,7 @@ def choose_member(survey: CopySurvey, request: SalvageRequest) -> DataCopy:
         members = [copy for copy in members if copy.name == request.node]
     if not members:
         message = f"{request.node} has no readable data" if request.node else "no host has any usable data"
-        raise mark_unchanged(
-            Refused(message, advise_rebuild(ranking) or RESTORE.remark("to restore a backup"))
-        )
+        raise Refused.unchanged(message, advise_rebuild(ranking) or RESTORE.remark("to restore a backup"))
     if not request.node:
         unexamined = {
             copy.name: survey.state.hosts[copy.name] for copy in members if copy.name not in survey.examined
@@ -51,12 +49,10 @@ def choose_member(survey: CopySurvey, request: SalvageRequest) -> DataCopy:
 
 def _ambiguous_history(best_members: list[DataCopy], request: SalvageRequest) -> Refused:
     choices = " or ".join(f"`{request.command} --node {copy.name}`" for copy in best_members)
-    return mark_unchanged(
-        Refused(
-            "the hosts have data of different clusters or histories, and it is not clear which was in use last",
-            f"choose a node of the one that was in use last: {choices}",
-            {copy.name: f"has {describe(copy)}, of cluster {copy.cluster_id:x}" for copy in best_members},
-        )
+    return Refused.unchanged(
+        "the hosts have data of different clusters or histories, and it is not clear which was in use last",
+        f"choose a node of the one that was in use last: {choices}",
+        {copy.name: f"has {describe(copy)}, of cluster {copy.cluster_id:x}" for copy in best_members},
     )
 
 
@@ -110,7 +106,7 @@ def refuse_older(ranking: CopyRanking, member: DataCopy, backup: DataCopy | None
         fix = command_for(later).or_else(if_not_older)
     else:
         return
-    raise mark_unchanged(Refused(message, fix))
+    raise Refused.unchanged(message, fix)
 
 
 def _unexamined_stray(ranking: CopyRanking) -> DataCopy | None:

@@ -14,7 +14,7 @@ from datetime import datetime
 from functools import cached_property
 
 from ...desired.inventory.backup_locations import copy_command, is_address
-from ...errors import Failed, Problem, Refused, UsageError, mark_unchanged, message_without_host
+from ...errors import Failed, Problem, Refused, UsageError, message_without_host
 from ...local.installed import page
 from .latest_doubts import WHOLE_RESTORE, BackupUse, refuse_doubtful
 from .locations.cloud import Bucket
@@ -26,7 +26,6 @@ from .stored.marks import BackupMark, find_marks
 from .stored.order import newest_first
 from .stored.provenance import Provenance
 
-NOTHING_WAS_CHANGED = "nothing was changed"
 BEHIND_MARKER = "was deleted, but is still stored behind a delete marker"
 MAX_SHOWN = 5
 """How many skipped backups are listed. A store can hold any number of them."""
@@ -88,8 +87,8 @@ def find_named(stores: Sequence[BackupStore], name: str, provenance: Provenance)
     if silent:
         raise next(iter(silent.values()))
     where = ", ".join(store.url for store in stores)
-    raise UsageError(
-        f"{where}: {name} was not found; {NOTHING_WAS_CHANGED}",
+    raise UsageError.unchanged(
+        f"{where}: {name} was not found",
         "`backup.list` shows the available backups. For a backup of a host's timer or a moved-aside folder, put the "
         f"node's name first, as in `--from NODE:NAME`{_deleted_backups_hint(stores)}",
     )
@@ -99,8 +98,8 @@ def _refuse_deleted(stores: Sequence[BackupStore], name: str) -> None:
     """Refuse a backup that a versioned bucket hides behind a delete marker, and say how to get it back."""
     for store in stores:
         if hidden := hidden_backup(store, name):
-            raise UsageError(
-                f"{store.url}: {name} {BEHIND_MARKER}; {NOTHING_WAS_CHANGED}",
+            raise UsageError.unchanged(
+                f"{store.url}: {name} {BEHIND_MARKER}",
                 f"{hidden.advice}, then run the task again",
                 rerun=True,
             )
@@ -260,8 +259,8 @@ def find_latest(
     copies = find_named([store for store in stores if store.url not in catalog.silent], newest, provenance)
     # A store may answer differently the second time.
     if copies.best_first[0].rank < _rank(catalog.manifests[newest], proven=newest in catalog.proven_names):
-        raise Refused(
-            f"{newest} changed while it was being read; {NOTHING_WAS_CHANGED}",
+        raise Refused.unchanged(
+            f"{newest} changed while it was being read",
             "run `backup.list`, and check what else writes to that backup location",
         )
     notes = (*_skipped_notes(catalog, newest), *copies.notes)
@@ -288,10 +287,8 @@ def _none_drilled(catalog: Catalog, cluster: str, stores: Sequence[BackupStore])
     if not (not_counting or catalog.silent):
         hint += _deleted_backups_hint(stores)
     store_errors = {url: message_without_host(url, problem) for url, problem in catalog.silent.items()}
-    return Refused(
-        f"found no {kind} of {cluster} that has passed a test restore; {NOTHING_WAS_CHANGED}",
-        hint,
-        {**store_errors, **not_counting},
+    return Refused.unchanged(
+        f"found no {kind} of {cluster} that has passed a test restore", hint, {**store_errors, **not_counting}
     )
 
 
@@ -306,8 +303,8 @@ def _unproven_newest(catalog: Catalog, use: BackupUse) -> Refused:
         why = "no backup location has any backup that was signed on this computer"
         fix = f"find out why the signed backups are missing; if you trust this backup, run {use.command(catalog.newest)}"
     skipped = catalog.newer_not_counting(catalog.newest_proven or catalog.newest)
-    return Refused(
-        f"the origin of {catalog.newest} is not verified, and {why}; {NOTHING_WAS_CHANGED}",
+    return Refused.unchanged(
+        f"the origin of {catalog.newest} is not verified, and {why}",
         fix,
         dict(sorted(skipped.items())[-MAX_SHOWN:]),
     )
@@ -316,9 +313,9 @@ def _unproven_newest(catalog: Catalog, use: BackupUse) -> Refused:
 def _ambiguous_order(catalog: Catalog, use: BackupUse) -> Refused:
     by_date = catalog.manifests[catalog.newest]
     by_revision = catalog.manifests[catalog.rival_by_revision]
-    return Refused(
+    return Refused.unchanged(
         f"{by_date.name} has the later date, but {by_revision.name} has the higher revision: either the cluster was "
-        f"restored by hand between the two backups, or a clock was wrong; {NOTHING_WAS_CHANGED}",
+        f"restored by hand between the two backups, or a clock was wrong",
         f"if the cluster was restored by hand, run {use.command(by_date.name)}; if not, run "
         f"{use.command(by_revision.name)}",
         {
@@ -336,9 +333,8 @@ def _dated_in_future(catalog: Catalog, use: BackupUse) -> Refused:
     hint = f"check the clock with `date`; to use this backup, run {use.command(catalog.newest)}"
     if newest_in_past:
         hint += f"; to use the newest backup dated in the past, run {use.command(newest_in_past)}"
-    return Refused(
-        f"{catalog.newest} may not be the newest backup: {catalog.in_future[catalog.newest]}; {NOTHING_WAS_CHANGED}",
-        hint,
+    return Refused.unchanged(
+        f"{catalog.newest} may not be the newest backup: {catalog.in_future[catalog.newest]}", hint
     )
 
 
@@ -370,21 +366,17 @@ def _read_manifest(
     except NoManifest as problem:
         url = store.url
         fix = copy_command(url, name) if is_address(url) else shlex.join(("cp", f"{url}/{name}", "."))
-        raise mark_unchanged(
-            Refused(
-                f"{problem.message}",
-                f"the backup itself may be intact: to try it without a manifest, run `{fix}`, then "
-                f"`restore --from ./{name}`",
-            )
+        raise Refused.unchanged(
+            f"{problem.message}",
+            f"the backup itself may be intact: to try it without a manifest, run `{fix}`, then "
+            f"`restore --from ./{name}`",
         ) from problem
     except Failed as problem:
-        raise mark_unchanged(Refused(f"{problem.message}", problem.hint)) from problem
+        raise Refused.unchanged(f"{problem.message}", problem.hint) from problem
     if manifest and manifest.name != name:
-        raise mark_unchanged(
-            Refused(
-                f"{names[-1]} is the manifest of {manifest.name}",
-                f"if both files were renamed, rename them back to {manifest.name} and {manifest.name}.json",
-            )
+        raise Refused.unchanged(
+            f"{names[-1]} is the manifest of {manifest.name}",
+            f"if both files were renamed, rename them back to {manifest.name} and {manifest.name}.json",
         )
     return manifest
 

@@ -14,7 +14,7 @@ from ...desired.layout import Layout
 from ...engine.session.cache import cache_dir
 from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
-from ...errors import Refused, mark_unchanged
+from ...errors import Refused
 from ...etcd.files.wal_entries import MemberLog
 from ...observed.data.v2_store import is_v2_on
 from ...observed.state import ClusterState, quorum
@@ -134,9 +134,7 @@ def choose_temporary_etcd(site: DrillSite, node: str, *, dry_run: bool) -> Tempo
         advice = "run the task on a computer that this release has a build for, such as Linux on amd64"
         if dry_run and has_programs(session.cluster):
             advice = f"run the task without --dry-run: it replays the log on {node}, and asks before it replaces data"
-        raise mark_unchanged(
-            Refused(f"this computer cannot run etcd {site.version} to replay the log", advice)
-        )
+        raise Refused.unchanged(f"this computer cannot run etcd {site.version} to replay the log", advice)
     return TemporaryEtcd(
         replay=partial(replay_on_host, session.fleet.hosts[node], Layout.release(site.version)),
         prove=lambda snapshot: site.restore(snapshot, lambda size: None),

@@ -18,7 +18,7 @@ from pathlib import Path
 from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec, Version
 from ...engine.session.task_policy import BackupRecord
-from ...errors import Damaged, Problem, Refused, UsageError, mark_unchanged, message_without_host
+from ...errors import Damaged, Problem, Refused, UsageError, message_without_host
 from ...etcd.files.stored_cluster import stored_cluster
 from ...local.spool import refuse_full
 from ...pki.archive import MAX_BYTES
@@ -26,7 +26,7 @@ from ...pki.copies import Certificates
 from ...pki.keyring import decrypt
 from ...plan.steps import snapshot
 from ...values.untrusted import URL, line
-from .copies import NOTHING_WAS_CHANGED, Copy, find_latest, find_named
+from .copies import Copy, find_latest, find_named
 from .latest_doubts import WHOLE_RESTORE, BackupUse
 from .locations.folder import Folder
 from .locations.open import Ask, open_backup_file, open_backup_store, open_backup_stores
@@ -111,9 +111,8 @@ def locate_backup(
                 f"make a snapshot of its database and log with `salvage --from {shlex.quote(text)} --out saved.db`, "
                 "and use that file"
             )
-        raise UsageError(
-            f"{text} is a folder; {NOTHING_WAS_CHANGED}",
-            f"{fix}; `latest` searches the locations in `backup.to`",
+        raise UsageError.unchanged(
+            f"{text} is a folder", f"{fix}; `latest` searches the locations in `backup.to`"
         )
     if "/" in text or path.is_file():
         return (Folder(path.absolute().parent),), path.name
@@ -219,9 +218,9 @@ class Fetcher:
 
     def _refuse_other_cluster(self, manifest: Manifest | None) -> None:
         if manifest and manifest.cluster != self.cluster.name and not self.foreign:
-            raise Refused(
+            raise Refused.unchanged(
                 f"{manifest.name} is a backup of {manifest.cluster}, but this is the inventory of "
-                f"{self.cluster.name}; {NOTHING_WAS_CHANGED}",
+                f"{self.cluster.name}",
                 f"use the inventory of {manifest.cluster}. Add `--foreign` if you mean to restore it into "
                 f"{self.cluster.name}",
             )
@@ -273,9 +272,7 @@ def _no_usable_copy(name: str, failures: Mapping[str, Problem]) -> Problem:
         return problems[0]
     hints = dict.fromkeys(problem.hint for problem in problems if problem.hint)
     reasons = {url: _reason_without_store(url, problem) for url, problem in failures.items()}
-    return Refused(
-        f"no backup location has a usable copy of {name}; {NOTHING_WAS_CHANGED}", "; ".join(hints), reasons
-    )
+    return Refused.unchanged(f"no backup location has a usable copy of {name}", "; ".join(hints), reasons)
 
 
 def _reason_without_store(url: str, problem: Problem) -> str:
@@ -287,15 +284,13 @@ def _refuse_changed(name: str, sha256: str, stored_sha256: str) -> None:
     """Refuse an encrypted file that has changed since it was stored. A failed decryption would not show that cause."""
     if sha256 != stored_sha256:
         hint = "choose another backup from `backup.list`"
-        raise mark_unchanged(Damaged(f"{name} has changed since it was stored", hint))
+        raise Damaged.unchanged(f"{name} has changed since it was stored", hint)
 
 
 def _refuse_mismatch(path: Path, sums: snapshot.Sums, manifest: Manifest) -> None:
     if (sums.size, sums.sha256) != (manifest.size, manifest.sha256):
-        raise mark_unchanged(
-            Damaged(
-                f"{path.name} does not match its manifest: its checksum is {sums.sha256} ({sums.size} bytes), "
-                f"not {manifest.sha256} ({manifest.size} bytes)",
-                "choose another backup from `backup.list`",
-            )
+        raise Damaged.unchanged(
+            f"{path.name} does not match its manifest: its checksum is {sums.sha256} ({sums.size} bytes), "
+            f"not {manifest.sha256} ({manifest.size} bytes)",
+            "choose another backup from `backup.list`",
         )

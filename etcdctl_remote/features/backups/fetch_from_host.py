@@ -104,7 +104,7 @@ def _fetch(session: Session, copy: HostCopy, *, dry_run: bool) -> FetchedBackup:
         return _fetch_timers_backup(session, timer, copy)
     state = session.observe()
     if copy.node not in state.hosts:
-        raise mark_unchanged(Unreachable(f"{copy.node}: {state.unreachable[copy.node]}", "see `status`"))
+        raise Unreachable.unchanged(f"{copy.node}: {state.unreachable[copy.node]}", "see `status`")
     moved_folders = read_folders_of(
         host, member_paths(session, state, copy.node), read_strays(session.cluster)
     )
@@ -120,8 +120,8 @@ def _unknown_name(copy: HostCopy, backups: Sequence[str], folders: Sequence[str]
     names_by_kind = {"backups of its timer": backups, "moved-aside folders": folders}
     lists = {kind: _list_newest(copy.node, names) for kind, names in names_by_kind.items()}
     hint = "give one of these to `--from`" if backups or folders else "`backup.list` shows the other backups"
-    message = f"{copy.node} has no copy named {copy.own_name}; nothing was changed"
-    return UsageError(message, f"{hint}; {_COPY_HERE}", lists)
+    message = f"{copy.node} has no copy named {copy.own_name}"
+    return UsageError.unchanged(message, f"{hint}; {_COPY_HERE}", lists)
 
 
 def _list_newest(node: str, names: Sequence[str]) -> str:

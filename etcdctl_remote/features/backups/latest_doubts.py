@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from ...errors import Refused, mark_unchanged
+from ...errors import Refused
 from ...values.codes import Coded
 from ...values.quantities import pluralize
 from .stored.losses import describe_fewer_keys, recent_losses
@@ -94,7 +94,7 @@ def _fewer_keys(newest: Manifest, fuller: Sequence[Manifest], use: BackupUse) ->
 
 def _refusal(message: Coded, ways: Sequence[str], choices: Sequence[Manifest]) -> Refused:
     contents = {backup.name: _describe(backup) for backup in choices}
-    return mark_unchanged(Refused(message, "; ".join(ways), contents))
+    return Refused.unchanged(message, "; ".join(ways), contents)
 
 
 def _describe(backup: Manifest) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from ... import scripts
-from ...errors import Failed, mark_unchanged
+from ...errors import Failed
 from ...local.spool import refuse_full
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host
@@ -46,8 +46,8 @@ def download_member_files(
                 f"if permission is denied, run `sudo chown -R --reference={data} {data}/member` on {host.name}. "
                 "If a file has changed, stop etcd there. Then run the task again"
             )
-            raise mark_unchanged(
-                Failed(f"{host.name}: its files cannot be copied: {line(errors)}", hint, rerun=True)
+            raise Failed.unchanged(
+                f"{host.name}: its files cannot be copied: {line(errors)}", hint, rerun=True
             )
     files = MemberFiles({})
     if archive.stat().st_size:  # the archive is flat: its files are in the folder ""

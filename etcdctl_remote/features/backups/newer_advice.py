@@ -16,7 +16,7 @@ from pathlib import Path
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
-from ...errors import Problem, Refused, mark_unchanged
+from ...errors import Problem, Refused
 from ...etcd.files.bbolt import Malformed
 from ...observed.data.copies import AFTER_LOSS, CopyRanking
 from ...observed.diagnosis.best_copy import advise_rebuild
@@ -88,7 +88,7 @@ class DataChoice:
 
     def refusal(self) -> Refused:
         newer = self.finding()
-        return mark_unchanged(Refused(Coded(CODE, newer.problem), newer.advice))
+        return Refused.unchanged(Coded(CODE, newer.problem), newer.advice)
 
     def finding(self) -> Finding:
         """Say which commands keep the data of the members that are ahead, and which keep that of the others."""

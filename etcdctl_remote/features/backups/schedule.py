@@ -121,9 +121,7 @@ def plan(cluster: ClusterSpec, observed: ScheduleState, request: Wanted) -> Plan
         name: host for name, host in observed.state.hosts.items() if _has_member(cluster, host, observed)
     }
     if not member_hosts:
-        raise Refused(
-            f"no reachable node of {cluster.name} has a member; nothing was changed", "run `deploy` first"
-        )
+        raise Refused.unchanged(f"no reachable node of {cluster.name} has a member", "run `deploy` first")
     _refuse_undeployed(cluster, member_hosts)
     desired = overridden(_installed_schedule(observed, member_hosts), request)
     install_steps = tuple(

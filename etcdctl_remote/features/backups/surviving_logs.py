@@ -101,8 +101,8 @@ def furthest(logs: Mapping[str, Survivor]) -> Survivor:
 
 def require_log(logs: Mapping[str, Survivor], node: str) -> Survivor:
     if node not in logs:
-        raise Refused(
-            f"{node} has no readable data; nothing was changed",
+        raise Refused.unchanged(
+            f"{node} has no readable data",
             f"see `status`. If its files are damaged, run `recover --salvage --node {node}`",
         )
     return logs[node]
@@ -118,7 +118,7 @@ def plan_snapshot(cluster: ClusterSpec, state: ClusterState, best: Survivor, int
     """Return the step that copies all data of a member into a file on this computer."""
     host = state.hosts[best.node]
     if host.installed is None:
-        raise Refused(f"the etcd settings of {best.node} are unknown; nothing was changed", "see `status`")
+        raise Refused.unchanged(f"the etcd settings of {best.node} are unknown", "see `status`")
     programs = Layout.release(version_on(cluster, host), cluster.releases_dir)
     return SnapshotFromData(
         best.node,
@@ -137,8 +137,8 @@ def refuse_unread(state: ClusterState, logs: Mapping[str, Survivor]) -> None:
     if unread:
         config = state.hosts[unread[0]].installed
         data = config.data if config else "DATA"
-        raise Refused(
-            f"the log of {', '.join(unread)} could not be read, and it may have the newest writes; nothing was changed",
+        raise Refused.unchanged(
+            f"the log of {', '.join(unread)} could not be read, and it may have the newest writes",
             f"the reason is shown above. If permission is denied, run `sudo chown -R --reference={data} {data}/member` "
             "on that host. Or run `recover --node N`: it uses the data of node N, and writes that only other members "
             "have are lost",

@@ -92,15 +92,14 @@ class Bundle:
             elif not file.can_be_kept:  # we may not create a file with its owner and group
                 of_other_users.append(name)
         if unrelated:
-            raise Refused(
-                f"{self._paths(unrelated)}: already exists and was not issued here for this application; "
-                "nothing was changed",
+            raise Refused.unchanged(
+                f"{self._paths(unrelated)}: already exists and was not issued here for this application",
                 "move it aside, or choose another folder with --out",
             )
         if of_other_users:
-            raise Refused(
+            raise Refused.unchanged(
                 f"{self._paths(of_other_users)}: belongs to another user, "
-                "and that user could not read the new files; nothing was changed",
+                "and that user could not read the new files",
                 f"use --out with a folder of your own, then copy the files to {self.folder} with `sudo cp`, "
                 "which keeps the owner and mode of existing files",
             )

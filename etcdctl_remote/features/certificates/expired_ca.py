@@ -69,7 +69,7 @@ def replace_lost_ca(session: Session, consent: Consent, stored: Generation, now:
     cluster = session.cluster
     replaced = rotation.replace_at_once(stored, cluster, now, rotation.stranded_ports(stored, now))
     preface = Plan(f"replace the lost CA of {cluster.name}")
-    preface = preface.with_objection(Refused(f"{KEY_LOST}; nothing was changed", FIND_THE_KEY))
+    preface = preface.with_objection(Refused.unchanged(KEY_LOST, FIND_THE_KEY))
     if "client" in rotation.ports_being_replaced(replaced):
         lockout = f"will be locked out: every application outside `clients`, {NEW_FILES}"
         preface = preface.with_dangers([Danger(Circumstance.LOCKS_OUT, lockout)])

@@ -136,14 +136,13 @@ def read_generation(session: Session, hosts: Mapping[str, HostState]) -> Generat
 def _require_one_token(session: Session, hosts: Mapping[str, HostState]) -> str:
     tokens = {name: token for name, host in hosts.items() if (token := host.token)}
     if not tokens:
-        raise Refused(
-            f"no reachable host has certificates of {session.cluster.name}; nothing was changed",
+        raise Refused.unchanged(
+            f"no reachable host has certificates of {session.cluster.name}",
             "for a new cluster, `deploy` creates them",
         )
     if len(set(tokens.values())) > 1:
-        raise Refused(
-            f"the hosts belong to different clusters that are all named {session.cluster.name}; "
-            "nothing was changed",
+        raise Refused.unchanged(
+            f"the hosts belong to different clusters that are all named {session.cluster.name}",
             "remove the other cluster's hosts from the inventory, then run the task again",
             {name: f"its unit has the cluster token {token}" for name, token in sorted(tokens.items())},
         )

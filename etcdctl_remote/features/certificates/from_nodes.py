@@ -39,8 +39,8 @@ def rebuild_generation(cluster: ClusterSpec, token: str, nodes: Mapping[str, Fil
     try:
         return _generation(cluster, token, nodes)
     except (ValueError, LookupError) as error:
-        raise Failed(
-            f"the certificates on {', '.join(nodes)} cannot be read: {error}; nothing was changed",
+        raise Failed.unchanged(
+            f"the certificates on {', '.join(nodes)} cannot be read: {error}",
             f"check `{Layout.CURRENT}` under `paths.config` on each host",
         ) from error
 

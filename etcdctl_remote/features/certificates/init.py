@@ -61,9 +61,9 @@ def refuse_second_ca(session: Session) -> None:
     cluster = session.cluster
     state = session.observe({node.name: (cluster.paths.identity,) for node in cluster.nodes})
     if members := [name for name, host in state.hosts.items() if has_our_name(cluster, host) and host.marker]:
-        raise Refused(
+        raise Refused.unchanged(
             f"{', '.join(members)} {'is a member' if len(members) == 1 else 'are members'} of {cluster.name} "
-            "and would not trust a new CA; nothing was changed",
+            "and would not trust a new CA",
             lost_certificates.advise_restore(cluster),
         )
     for name in state.unreachable:
@@ -163,8 +163,8 @@ def _refuse_different_cas(
     stored = generation.authorities.by_port
     for port, ca in imported.items():
         if stored[port].certificate != ca.certificate:
-            raise Refused(
-                f"certs/{cluster.name} already has the CA {stored[port].common_name!r}; nothing was changed",
+            raise Refused.unchanged(
+                f"certs/{cluster.name} already has the CA {stored[port].common_name!r}",
                 "to replace the CA, run `rotate-certs --ca`; for a different cluster, use another name",
             )
 

@@ -90,9 +90,8 @@ def _sign(
 
 def _refuse_csr_for_external_ca(app: Application, signer: Authority, csr: str) -> None:
     """Refuse `--csr` with an external CA: the request would then decide the certificate's content."""
-    raise Refused(
-        f"{csr} cannot be signed here: {signer.common_name!r} is an external CA (`pki.external`); "
-        "nothing was changed",
+    raise Refused.unchanged(
+        f"{csr} cannot be signed here: {signer.common_name!r} is an external CA (`pki.external`)",
         "send the request directly to that CA, "
         f"and ask for {describe_subject(app.profile.common_name)} and the usages "
         f"{', '.join(f'{usage}Auth' for usage in app.profile.usages)}; members accept what that CA signs. "

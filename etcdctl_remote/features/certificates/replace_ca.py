@@ -50,7 +50,7 @@ Pause = Literal["", "before-leaves", "before-drop"]
 PAUSES: dict[State, Pause] = {State.TRUST_BOTH: "before-leaves", State.NEW_LEAVES: "before-drop"}
 NOT_FRESH = (
     "an earlier CA replacement has not finished, and whoever has had the certificate store since it began has its new "
-    "CA too; nothing was changed"
+    "CA too"
 )
 NEW_SECRETS = Note.loss(
     "the members' secrets for etcd's auth are replaced too, and `--back` cannot undo that"
@@ -190,10 +190,9 @@ def _refuse_bad_ca_only(cluster: ClusterSpec, generation: Generation, which: Col
     in_progress = rotation.ports_being_replaced(generation)
     continues_it = set(which) in (rotation.BOTH, in_progress)  # no `--ca-only`, or the same CA
     if in_progress and not continues_it:
-        raise Refused(
+        raise Refused.unchanged(
             f"--ca-only {' '.join(sorted(which))}: "
-            f"a replacement of the {' and '.join(sorted(in_progress))} CA is in progress; "
-            "nothing was changed",
+            f"a replacement of the {' and '.join(sorted(in_progress))} CA is in progress",
             "finish it first with `rotate-certs --ca`",
         )
 
@@ -201,7 +200,7 @@ def _refuse_bad_ca_only(cluster: ClusterSpec, generation: Generation, which: Col
 def _refuse_unfinished_if_fresh(generation: Generation, task: CaRequest) -> None:
     """Refuse `--fresh` during a replacement: the run would continue with CAs that an earlier run created."""
     if task.fresh and generation.rotation:
-        raise Refused(
+        raise Refused.unchanged(
             Coded("ca-replacement-unfinished", NOT_FRESH),
             "finish it with `rotate-certs --ca`, then run `rotate-certs --ca --fresh` again",
         )
@@ -211,8 +210,8 @@ def _refuse_partial_replacement(task: CaRequest) -> None:
     """Refuse the flags that limit a replacement, because one without valid leaves would go beyond them."""
     if task.pause or set(task.which) != rotation.BOTH:
         flag = f"--pause-{task.pause}" if task.pause else "--ca-only"
-        raise Refused(
-            f"{flag} is not possible: {expired_ca.KEY_LOST}; nothing was changed",
+        raise Refused.unchanged(
+            f"{flag} is not possible: {expired_ca.KEY_LOST}",
             f"{expired_ca.FIND_THE_KEY}. Otherwise run `rotate-certs --ca`, which replaces the CA in one step",
         )
 

@@ -38,9 +38,8 @@ def restore(
     """
     archive = unpack(keys.open(_read_backup(source), str(source)), str(source))
     if archive.cluster != cluster.name:
-        raise UsageError(
-            f"{source} is a backup of {archive.cluster!r}, but the inventory is for {cluster.name!r}; "
-            "nothing was changed",
+        raise UsageError.unchanged(
+            f"{source} is a backup of {archive.cluster!r}, but the inventory is for {cluster.name!r}",
             "use that cluster's inventory, or another backup",
         )
     archive = replace(archive, tree={**signing_key_file(store.root), **archive.tree})
@@ -80,9 +79,8 @@ def _read_backup(source: Path) -> bytes:
     try:
         return read_bounded(source, MAX_BYTES)
     except OSError as error:
-        raise UsageError(
-            f"{source} cannot be read: {error.strerror}; nothing was changed",
-            "give a file that `certs.backup` wrote",
+        raise UsageError.unchanged(
+            f"{source} cannot be read: {error.strerror}", "give a file that `certs.backup` wrote"
         ) from error
 
 
@@ -91,11 +89,11 @@ def _refuse_unfit(cluster: ClusterSpec, restored: Store, source: Path, *, moving
     try:
         generation = restored.load()
     except UsageError as error:
-        raise UsageError(
-            f"{source} contains a damaged certificate store: {error.message}; nothing was changed", error.hint
+        raise UsageError.unchanged(
+            f"{source} contains a damaged certificate store: {error.message}", error.hint
         ) from error
     if generation is None:
-        raise UsageError(f"{source} contains no certificates; nothing was changed")
+        raise UsageError.unchanged(f"{source} contains no certificates")
     if not moving:
         refuse_other_nodes(generation, cluster)
 

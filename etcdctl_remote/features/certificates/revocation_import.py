@@ -34,9 +34,8 @@ def import_lists(
     lists = _read_lists(paths, signers, tuple(intermediates))
     serials_by_port = {port: crl.parse_serials(der) for port, der in lists.items()}
     if omissions := list(_omissions(generation, targets, serials_by_port, now)):
-        raise UsageError(
-            f"{paths}: {'; '.join(omissions)}; nothing was changed",
-            "ask the owner of the CA for a complete list",
+        raise UsageError.unchanged(
+            f"{paths}: {'; '.join(omissions)}", "ask the owner of the CA for a complete list"
         )
     ports_by_serial = {
         serial: tuple(port for port in crl.FILES if serial in serials_by_port.get(port, ()))
@@ -48,8 +47,8 @@ def import_lists(
         if leaf.serial in ports_by_serial
     )
     if in_use:
-        raise Refused(
-            f"{paths} revokes certificates that nodes use: {', '.join(in_use)}; nothing was changed",
+        raise Refused.unchanged(
+            f"{paths} revokes certificates that nodes use: {', '.join(in_use)}",
             "replace them first with `rotate-certs --force`",
         )
     files = {crl.FILES[port]: der for port, der in lists.items()}

@@ -123,9 +123,8 @@ def _require_signing_keys(generation: Generation, new: Sequence[Revoked]) -> Non
         return
     names = ", ".join(sorted({repr(signer.common_name) for signer in without_key.values()}))
     elsewhere = " (`pki.external`)" if any(signer.is_external for signer in without_key.values()) else ""
-    raise Refused(
-        f"the key of {names} is not on this computer{elsewhere}, so no revocation list can be signed; "
-        "nothing was changed",
+    raise Refused.unchanged(
+        f"the key of {names} is not on this computer{elsewhere}, so no revocation list can be signed",
         f"ask the owner of the CA to revoke {', '.join(revoked.serial for revoked in new)}, "
         "then give the new list with --crl FILE",
     )
@@ -137,17 +136,15 @@ def _find_by_serial(
     serial = _parse_serial(options.serial)
     if in_use := [slot for slot, leaf in generation.leaves.items() if leaf.serial == serial]:
         node, kind = in_use[0]
-        raise Refused(
+        raise Refused.unchanged(
             f"{serial} is the {kind.value} certificate that {node} uses now, "
-            "and revoking it would lock that node out; "
-            "nothing was changed",
+            "and revoking it would lock that node out",
             f"replace it first with `rotate-certs --node {node} --force`, then revoke it",
         )
     ca_serials = {f"{ca.parsed.serial_number:x}" for ca in generation.authorities.by_port.values()}
     if serial in ca_serials:
-        raise Refused(
-            f"{serial} is a CA and cannot be revoked; nothing was changed",
-            "replace it with `rotate-certs --ca`",
+        raise Refused.unchanged(
+            f"{serial} is a CA and cannot be revoked", "replace it with `rotate-certs --ca`"
         )
     if entry := next((entry for entry in register if entry.leaf.serial == serial), None):
         if not (entry.valid(now) or options.crl):

@@ -161,7 +161,7 @@ def _coverage(session: Session, name: str, targets: Sequence[ToRevoke]) -> str:
 def plan(desired: DesiredState, state: ClusterState, before: Generation, targets: Sequence[ToRevoke]) -> Plan:
     """Plan as deploy does, one node after the other. `before` is the store before this revocation."""
     if not state.formed:
-        raise Refused(f"{desired.cluster.name} is not running yet; nothing was changed", "run `deploy` first")
+        raise Refused.unchanged(f"{desired.cluster.name} is not running yet", "run `deploy` first")
     if not state.has_quorum:
         raise lost_quorum(desired, state)
     drift = planner.plan(replace(desired, generation=before), state)  # what a plain deploy would change
@@ -169,9 +169,9 @@ def plan(desired: DesiredState, state: ClusterState, before: Generation, targets
     unregistered = [target.revoked.serial for target in targets if not target.in_register]
     if drift and any(_is_newly_refused(desired, state, serial) for serial in unregistered):
         switch_certificates.refuse_lost_revocations(replace(desired, generation=before), state)
-        raise Refused(
+        raise Refused.unchanged(
             "the nodes do not match the inventory and may still use the certificate, "
-            "which is not in the register of applications; nothing was changed",
+            "which is not in the register of applications",
             "run `deploy`, then run the task again",
         )
     title = f"revoke {', '.join(map(str, targets))} in {desired.cluster.name}"

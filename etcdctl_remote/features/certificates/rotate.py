@@ -149,8 +149,8 @@ def _other_cas_refusal(desired: DesiredState, members: Collection[str]) -> Refus
             "To renew them without continuing the replacement, run `deploy` first to restart these members",
         )
     folder = f"certs/{desired.cluster.name}"
-    return Refused(
-        f"{names}: running with other CAs than those in {folder}; nothing was changed",
+    return Refused.unchanged(
+        f"{names}: running with other CAs than those in {folder}",
         f"if {folder} is an old copy, replace it with the newer one. If a run with --back was interrupted, "
         "run `deploy` to finish it",
     )
@@ -168,9 +168,9 @@ def _refuse_unrelated_failure(
         name: conditions.why_unhealthy(state, name) for name in not_awaited if state.hosts[name].unit.running
     }
     if unhealthy and state.has_quorum and to_update and not expired:
-        raise Refused(
+        raise Refused.unchanged(
             f"{', '.join(unhealthy)}: running but unhealthy, although the certificates are correct. "
-            "No other member is touched until that is fixed; nothing was changed",
+            "No other member is touched until that is fixed",
             "find the cause with `health`, `certs` and `logs`, and fix it first",
             unhealthy,
         )

@@ -24,7 +24,7 @@ from ...engine.rollout.stability import observe_stable
 from ...engine.session.progress import single_stage
 from ...engine.session.session import ConfirmedSession, Session
 from ...engine.session.task_policy import ClientUpdate
-from ...errors import Failed, Refused, mark_unchanged
+from ...errors import Failed, Refused
 from ...observed.clients.connections import read_client_addresses
 from ...observed.state import ClusterState, Data
 from ...plan.events import Waiting
@@ -130,7 +130,7 @@ def refuse_pending(session: Session) -> None:
     changed = any(url != cluster.client_url(cluster.node(name)) for name, url in _endpoints(session).items())
     if changed and (cluster.clients or _refresh_seconds(session)):
         text = "the inventory has new client endpoints, and this task would lock out the clients"
-        raise mark_unchanged(Refused(text, "run `deploy`, which takes them along; then run the task again"))
+        raise Refused.unchanged(text, "run `deploy`, which takes them along; then run the task again")
 
 
 def _endpoints(session: Session) -> dict[str, str]:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from ...engine.change import Part
 from ...engine.session.session import Session
-from ...errors import Refused, mark_unchanged
+from ...errors import Refused
 from ...observed.clients.old_port import last_on_old_port
 from ...plan.permit import intents_of
 from ...plan.quorum_gate import Act
@@ -30,7 +30,7 @@ class LastEndpoint(Part):
         }
         if reasons := last_endpoints(self.session, paused):
             message = Coded("last-endpoint", "this would stop the clients' last endpoint")
-            raise mark_unchanged(Refused(message, FIX, reasons))
+            raise Refused.unchanged(message, FIX, reasons)
         return Plan("")
 
 

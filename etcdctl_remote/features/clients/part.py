@@ -93,8 +93,8 @@ def change_passwords(session: Session, consent: Consent) -> Plan:
 
     desired, observed = survey(session, ClientUpdate(sets_auth=True))
     if not (desired.auth and observed.accounts.enabled):
-        raise Refused(
-            f"the clients of {desired.cluster.name} have no passwords in use; nothing was changed",
+        raise Refused.unchanged(
+            f"the clients of {desired.cluster.name} have no passwords in use",
             "set `auth: true` in the inventory and run `deploy`; if that is done, see `health`",
         )
     note = "each client gets a new user with its new password; the old user is deleted once all its hosts are reloaded"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ...engine.session.session import Session
-from ...errors import Refused, mark_unchanged
+from ...errors import Refused
 from ...observed.state import ClusterState
 from .compare import compare_hashes, compare_serving
 from .comparison import Comparison, advise
@@ -28,9 +28,7 @@ def refuse_different(
         session.ui.skips(f"whether the data of {', '.join(not_compared)} agrees with the others'")
     elif not_compared:
         fix = "fix that, then run the task again. If this computer lacks space, set XDG_CACHE_HOME to another folder"
-        raise mark_unchanged(
-            Refused("the members' data could not be compared", fix, not_compared, rerun=True)
-        )
+        raise Refused.unchanged("the members' data could not be compared", fix, not_compared, rerun=True)
     return comparison
 
 
@@ -39,4 +37,4 @@ def refusal(comparison: Comparison) -> Refused:
     hint = f"{see_compare}, and how to decide which data is right"
     if comparison.majority:
         hint = f"{advise(comparison)}; {see_compare}"
-    return mark_unchanged(Refused(comparison.summary, hint, comparison.evidence))
+    return Refused.unchanged(comparison.summary, hint, comparison.evidence)

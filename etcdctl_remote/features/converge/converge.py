@@ -18,7 +18,7 @@ from ...engine.rollout import pending_change
 from ...engine.rollout.membership import refuse_no_quorum
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
-from ...errors import Unreachable, mark_unchanged
+from ...errors import Unreachable
 from ...pki.generation import EXPIRED
 from ...plan.step import Plan
 from ...values.quantities import join_words
@@ -54,12 +54,10 @@ def converge(session: Session, consent: Consent) -> Plan:
 def _start_without_leaving(session: Session, consent: Consent, basis: deploy.DeployBasis) -> Plan:
     """No host that answers has been a member. Without a store, only the others could tell whether a cluster exists."""
     if basis.state.unreachable and session.certs.readable() is None:
-        raise mark_unchanged(
-            Unreachable(
-                f"{session.cluster.name} may be running on hosts with `remove: true` that cannot be reached",
-                "fix the connection. If they are lost, delete their entries, and run `restore --from latest`",
-                basis.state.unreachable,
-            )
+        raise Unreachable.unchanged(
+            f"{session.cluster.name} may be running on hosts with `remove: true` that cannot be reached",
+            "fix the connection. If they are lost, delete their entries, and run `restore --from latest`",
+            basis.state.unreachable,
         )
     return deploy.deploy(session.apart_from(session.cluster.leaving), consent)
 

@@ -13,7 +13,7 @@ from ...engine.rollout.membership import refuse_unchangeable_list
 from ...engine.rollout.switch_certificates import refuse_lost_revocations, with_deployed_auth
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
-from ...errors import Refused, UsageError, mark_unchanged
+from ...errors import Refused, UsageError
 from ...observed.member.ports import as_running
 from ...observed.state import ClusterState
 from ...pki.generation import Due, Generation
@@ -52,7 +52,7 @@ def _refuse_unusable_store(session: Session, generation: Generation, gap: Gap) -
     obstacle = why_cannot_save(store) if signs or gap.leaving else ""
     if obstacle := obstacle or (why_locked(store, generation) if signs else ""):
         message = f"this plan changes the certificates, but {obstacle}"
-        raise mark_unchanged(UsageError(message, "fix that, or run `deploy` in a folder that can"))
+        raise UsageError.unchanged(message, "fix that, or run `deploy` in a folder that can")
 
 
 def _present_members(desired: DesiredState, state: ClusterState, gap: Gap) -> ClusterState:
@@ -72,11 +72,8 @@ def _refuse_new_endpoints(desired: DesiredState, state: ClusterState) -> None:
         text = (
             "the inventory changes `ports` or `tls` together with members, the version or a client's removal"
         )
-        raise mark_unchanged(
-            Refused(
-                Coded("separate-changes", text),
-                "make one of these changes, run `deploy`, then make the other",
-            )
+        raise Refused.unchanged(
+            Coded("separate-changes", text), "make one of these changes, run `deploy`, then make the other"
         )
 
 

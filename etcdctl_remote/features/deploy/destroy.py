@@ -144,8 +144,8 @@ def _refuse_changed_paths(cluster: ClusterSpec, our_hosts: Mapping[str, HostStat
         name: describe_changed_paths(cluster, host, links=True) for name, host in our_hosts.items()
     }
     if elsewhere := {name: difference for name, difference in differences.items() if difference}:
-        raise Refused(
-            f"destroy would miss some files of {cluster.name}; nothing was changed",
+        raise Refused.unchanged(
+            f"destroy would miss some files of {cluster.name}",
             "follow the advice for each host above. If only some hosts have the new paths yet, run `deploy` first",
             elsewhere,
         )

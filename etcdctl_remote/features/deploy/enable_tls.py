@@ -106,8 +106,8 @@ def with_plain_clients(plan: Plan, session: Session, desired: DesiredState, stat
     clients_by_member = {name: f"http from {', '.join(clients)}" for name, clients in by_node.items()}
     if not clients_by_member:
         return plan
-    objection = Refused(
-        Coded("plain-clients", f"clients still use {cluster.name} without TLS; nothing was changed"),
+    objection = Refused.unchanged(
+        Coded("plain-clients", f"clients still use {cluster.name} without TLS"),
         "while the cluster runs with `tls.clients: both`, give each client a certificate and https. Patroni follows "
         "the advertised URLs, so it leaves http only after a deploy with `tls.clients: preferred`, within ten times its "
         "ttl",

@@ -10,7 +10,7 @@ from dataclasses import replace
 from ...engine.installation.interface import Installation
 from ...engine.rollout.restart_member import require_runner
 from ...engine.rollout.restore_state import advise_rerun, mixed_cluster_ids
-from ...errors import Refused, mark_unchanged
+from ...errors import Refused
 from ...observed.diagnosis.data_loss import readdressed_nodes
 from ...observed.state import ClusterState
 from ...plan.step import Plan
@@ -34,17 +34,15 @@ def refuse_half_swapped(installation: Installation, state: ClusterState) -> None
             "those hosts by hand, then run `start` again"
         )
         by_host = {name: f"has a member of cluster {id:x}" for name, id in cluster_ids.items()}
-        raise mark_unchanged(Refused(message, hint, by_host))
+        raise Refused.unchanged(message, hint, by_host)
     at_old_address = readdressed_nodes(installation.cluster, state)
     if note.task == "readdress" and at_old_address and not (cluster_ids or state.unreachable):
-        raise mark_unchanged(
-            Refused(message, rerun, dict.fromkeys(at_old_address, "its unit has the old address"))
-        )
+        raise Refused.unchanged(message, rerun, dict.fromkeys(at_old_address, "its unit has the old address"))
     empty = {name for name, old in installation.moved_aside(note, state).items() if old.started_empty}
     if empty and state.serving.keys() <= empty:  # no member with data serves
         hint = "run `restore --undo` to put the old data back"
-        raise mark_unchanged(
-            Refused(message, hint, dict.fromkeys(sorted(empty), "etcd has started there without data"))
+        raise Refused.unchanged(
+            message, hint, dict.fromkeys(sorted(empty), "etcd has started there without data")
         )
 
 

@@ -26,7 +26,7 @@ from ...engine.rollout.restart_member import RESTART_DEADLINE, order, refuse_obs
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
-from ...errors import Failed, Refused, mark_unchanged
+from ...errors import Failed, Refused
 from ...local.background import start_in_background
 from ...observed.diagnosis.data_loss import describe_missing
 from ...observed.diagnosis.split import describe_split
@@ -101,7 +101,7 @@ def _together(installation: Installation, state: ClusterState, due: Sequence[str
     verdict = may(intents, state)
     if verdict.refusals:
         hint = "to restart all members together, and accept an outage, run `restart`"
-        raise mark_unchanged(Refused(verdict.refusals[0], hint))
+        raise Refused.unchanged(verdict.refusals[0], hint)
     ready = conditions.all_gates(_none_serves, *map(conditions.would_start, due))
     yield Stage(
         f"Restart {', '.join(due)} together, because no member serves",
@@ -114,11 +114,11 @@ def _together(installation: Installation, state: ClusterState, due: Sequence[str
 
 def _refuse_unasked(state: ClusterState) -> None:
     if split := describe_split(state):
-        raise mark_unchanged(Refused(split.sentence, "`status` shows each side"))
+        raise Refused.unchanged(split.sentence, "`status` shows each side")
     if unasked := _unasked_members(state):
         message = Coded("quorum-unknown", "some members run, and could not be asked whether they serve")
         hint = "fix the problem shown for each host, or restart one member after the other by hand"
-        raise mark_unchanged(Refused(message, hint, unasked))
+        raise Refused.unchanged(message, hint, unasked)
 
 
 def _unasked_members(state: ClusterState) -> dict[str, str]:
@@ -161,10 +161,8 @@ def refuse_unfit(
         elif why := _why_unfit(cluster, state.hosts[name], may_be_stopped=name in may_be_stopped):
             reasons[name] = why
     if reasons:
-        raise Refused(
-            "not every member can be restarted; nothing was changed",
-            "follow the advice for each host above",
-            reasons,
+        raise Refused.unchanged(
+            "not every member can be restarted", "follow the advice for each host above", reasons
         )
 
 
@@ -175,8 +173,8 @@ def refuse_too_few(cluster: ClusterSpec, state: ClusterState, starting: Collecti
         name for name, host in sorted(state.hosts.items()) if not (host.unit.running or name in starting)
     ]
     if not state.has_quorum and voters - len(stopped) < quorum(voters):
-        raise Refused(
-            f"{cluster.name} has no quorum while etcd is stopped on {', '.join(stopped)}; nothing was changed",
+        raise Refused.unchanged(
+            f"{cluster.name} has no quorum while etcd is stopped on {', '.join(stopped)}",
             "run `start` to start the stopped members",
         )
 

@@ -45,4 +45,4 @@ def refuse_outvoting(session: Session, state: ClusterState) -> None:
     newer = outvoted or [copy.name for copy in bests if copy and copy.kind is CopyKind.STRAY]
     if newer and (advice := ranked_state.rebuild_advice):
         message = f"the data of {' and '.join(newer)} has writes that a majority lacks, and a start could overwrite them"
-        raise mark_unchanged(Refused(Coded("newer-data", message), advice))
+        raise Refused.unchanged(Coded("newer-data", message), advice)

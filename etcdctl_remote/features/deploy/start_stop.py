@@ -217,8 +217,8 @@ def _refuse_old_addresses(cluster: ClusterSpec, state: ClusterState) -> None:
     moved = {name: state.hosts[name] for name in data_loss.readdressed_nodes(cluster, state)}
     all_up = all(host.unit.active in UP_STATES for host in moved.values())
     if data_loss.majority_readdressed(cluster, state) and all_up:
-        raise Refused(
-            f"the members of {cluster.name} still use their old addresses and have no quorum; nothing was changed",
+        raise Refused.unchanged(
+            f"the members of {cluster.name} still use their old addresses and have no quorum",
             data_loss.advise_start(cluster, state),
             {
                 name: f"its unit has the peer URL {data_loss.peer_url_in_unit(host)}"
@@ -324,8 +324,8 @@ def _refuse_without_data(cluster: ClusterSpec, state: ClusterState) -> None:
     consequence = (
         f", which leaves {with_data} of {size} members and no quorum" if with_data < quorum(size) else ""
     )
-    raise Refused(
-        f"{', '.join(sorted(without_data))} would not start again after a stop{consequence}; nothing was changed",
+    raise Refused.unchanged(
+        f"{', '.join(sorted(without_data))} would not start again after a stop{consequence}",
         f"{data_loss.rescue_commands(cluster, state, min(without_data))}. {BY_HAND}",
         {name: f"is running, but {missing}" for name, missing in without_data.items()},
     )

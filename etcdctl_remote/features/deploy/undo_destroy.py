@@ -91,7 +91,7 @@ def _choose_destroy(
         hint = "see `status`"
         if other_date:
             hint += f"; for the cluster from before, run `backup` and `destroy`, then `destroy --undo --date {other_date}`"
-        raise mark_unchanged(Refused(f"{cluster.name} is installed", hint))
+        raise Refused.unchanged(f"{cluster.name} is installed", hint)
     for destroyed in candidates:
         fits_all_markers = marked_ids <= {destroyed.cluster_id}
         if fits_all_markers and (not date or date == destroyed.date):
@@ -113,8 +113,8 @@ def plan(cluster: ClusterSpec, state: ClusterState, destroyed: PastDestroy) -> P
     """Plan to move the data back. The deploy that follows can be planned only once the data is in place."""
     hosts = (state.hosts[name] for name in destroyed.aside)
     if occupied := [host.node for host in hosts if not (host.unit.idle and host.data.blank)]:
-        raise mark_unchanged(
-            NotOurs(f"another etcd uses {cluster.paths.data} on {', '.join(occupied)}", "see `status`")
+        raise NotOurs.unchanged(
+            f"another etcd uses {cluster.paths.data} on {', '.join(occupied)}", "see `status`"
         )
     marks = (_mark_step(cluster, name, identity) for name, (_, identity) in destroyed.aside.items())
     paths = cluster.paths.directories[::-1]  # the log first, so that data in place always has its log
@@ -145,8 +145,8 @@ def _check_old_keys(session: Session, candidates: list[PastDestroy], chosen: Pas
         return warnings.with_notes(stale_leaders(old))
     later_keys = (old_keys.newest(session, _directories(data, other)) for other in later_clusters)
     if harm := "; ".join(line for keys in later_keys for line in changed_leaders(old, keys)):
-        raise Refused(
-            f"if the data of {chosen.date} is moved back as it is, {harm}; nothing was changed",
+        raise Refused.unchanged(
+            f"if the data of {chosen.date} is moved back as it is, {harm}",
             f"a restore keeps the primary: run `restore --from {_name_copy(session, chosen)}`",
         )
     return warnings.with_dangers(Danger(Circumstance.STALE_LEADER, note.text) for note in stale_leaders(old))

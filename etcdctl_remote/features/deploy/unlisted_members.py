@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
-from ...errors import Refused, mark_unchanged
+from ...errors import Refused
 from ...observed.member.matching import peer_url
 from ...observed.state import ClusterState
 from ...plan.step import Plan
@@ -53,7 +53,7 @@ def refuse_unlisted(members: Mapping[str, str], otherwise: str) -> None:
         message = Coded("not-in-inventory", "this task would miss members that the inventory lacks")
         hint = f"get the inventory of the folder that added them, or add them to `nodes`. {otherwise}"
         hosts = {name: f"is a member at {url}" for name, url in members.items()}
-        raise mark_unchanged(Refused(message, hint, hosts))
+        raise Refused.unchanged(message, hint, hosts)
 
 
 def with_unlisted(plan: Plan, members: Mapping[str, str], effect: str) -> Plan:

@@ -27,7 +27,7 @@ from ...engine.rollout.pending_change import PendingChange, Task
 from ...engine.rollout.plan_notes import with_signing_notes
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
-from ...errors import Refused, mark_unchanged
+from ...errors import Refused
 from ...observed.diagnosis.vacancies import vacancies
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState, HostState
@@ -73,7 +73,7 @@ def forecast(
     desired, task_plan = _refuse_or_plan(session, consent, desired, expected, names)
     if reason := why_not_addable(desired.cluster, desired.cluster.node(names[0]), expected):
         hint = "start the members that are down with `start`, or give a lost one `remove: true`"
-        raise mark_unchanged(Refused(f"{names[0]} cannot be added: {reason}", hint))
+        raise Refused.unchanged(f"{names[0]} cannot be added: {reason}", hint)
     if not consent.only_differences:
         new_hosts.run_preflight(
             session, desired, expected, task_plan, new_hosts.Turnover(names, desired.cluster.leaving)
@@ -127,8 +127,8 @@ def _refuse_while_voter_lost(desired: DesiredState, state: ClusterState, names: 
     ]
     commands = [vacancy.command for vacancy in vacancies(desired.cluster, state) if vacancy.new in new_nodes]
     if commands and (reason := why_not_addable(desired.cluster, desired.cluster.node(new_nodes[0]), state)):
-        raise Refused(
-            f"{new_nodes[0]} cannot be added: {reason}; nothing was changed",
+        raise Refused.unchanged(
+            f"{new_nodes[0]} cannot be added: {reason}",
             f"if that host is lost for good, {reduce(Fix.then, commands)}; otherwise bring it back first",
         )
 

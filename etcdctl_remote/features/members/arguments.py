@@ -22,9 +22,7 @@ def _move_mistakes(cluster: ClusterSpec, name: str, address: str) -> Iterator[Us
         yield from _address_mistakes(cluster, address)
     other_nodes = [node for node in cluster.nodes if address and node.name != name]
     if holders := [node.name for node in other_nodes if address in (node.address, node.advertise)]:
-        yield UsageError(
-            f"{address} is the address of {holders[0]}; nothing was changed", "choose another address"
-        )
+        yield UsageError.unchanged(f"{address} is the address of {holders[0]}", "choose another address")
     for node in cluster.nodes:
         if address and node.name == name and (node.interface or node.advertise):
             yield _unchangeable_address(cluster, node)
@@ -41,20 +39,18 @@ def _unchangeable_address(cluster: ClusterSpec, node: NodeSpec) -> UsageError:
     else:
         key = "`advertise`"
         hint = f"change its `address` or `advertise` in {cluster.source.name}, then run `readdress`"
-    return UsageError(
-        f"{node.name} is configured with {key}, so --address cannot change it; nothing was changed", hint
-    )
+    return UsageError.unchanged(f"{node.name} is configured with {key}, so --address cannot change it", hint)
 
 
 def _address_mistakes(cluster: ClusterSpec, address: str) -> Iterator[UsageError]:
     try:
         value_checks.check_address(address)
     except ValueError as error:
-        yield UsageError(f"--address: {error}; nothing was changed", "give an address such as 10.0.0.12")
+        yield UsageError.unchanged(f"--address: {error}", "give an address such as 10.0.0.12")
         return
     if value_checks.is_loopback(address) and len(cluster.nodes) > 1:
-        yield UsageError(
-            f"--address {address} is a loopback address, which other members cannot reach; nothing was changed",
+        yield UsageError.unchanged(
+            f"--address {address} is a loopback address, which other members cannot reach",
             "give an address such as 10.0.0.12",
         )
 
@@ -66,8 +62,8 @@ def remove_node(path: Path, name: str) -> None:
 
 def _only_node(cluster: ClusterSpec, name: str) -> Iterator[UsageError]:
     if [node.name for node in cluster.nodes] == [name]:
-        yield UsageError(
-            f"{name} is the only node of {cluster.source.name}; nothing was changed",
+        yield UsageError.unchanged(
+            f"{name} is the only node of {cluster.source.name}",
             "to remove the whole cluster, use `destroy`; to move it, first add another node with `add-node`",
         )
 
@@ -78,8 +74,8 @@ def replace_node(path: Path, name: str, by: str) -> None:
     mistakes = [*_missing_name(name), *_unknown_names(cluster, [by or name])]
     if name and by == name:
         mistakes.append(
-            UsageError(
-                f"--with {by} names the node that is being replaced; nothing was changed",
+            UsageError.unchanged(
+                f"--with {by} names the node that is being replaced",
                 "omit --with to replace the member on the same host, or name another node",
             )
         )
@@ -100,7 +96,7 @@ def _unknown_names(cluster: ClusterSpec, names: Collection[str]) -> Iterator[Usa
     reader.refuse_retired(names, cluster)
     node_names = [node.name for node in cluster.nodes]
     if unknown := [name for name in names if name and name not in node_names]:
-        yield UsageError(
-            f"{', '.join(unknown)}: not in {cluster.source.name}; nothing was changed",
+        yield UsageError.unchanged(
+            f"{', '.join(unknown)}: not in {cluster.source.name}",
             f"its nodes are {', '.join(node_names)}; add a new node to that file first",
         )

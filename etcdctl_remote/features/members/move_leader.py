@@ -39,8 +39,8 @@ def plan(cluster: ClusterSpec, state: ClusterState, to: str) -> Plan:
     leader = state.leader
     title = f"move the leader of {cluster.name}"
     if leader is None:
-        raise Refused(
-            f"{cluster.name}: the leader is unreachable or not in the inventory; nothing was changed",
+        raise Refused.unchanged(
+            f"{cluster.name}: the leader is unreachable or not in the inventory",
             "only the leader itself can transfer leadership: see `members` and `status`",
         )
     if to == leader:
@@ -48,9 +48,8 @@ def plan(cluster: ClusterSpec, state: ClusterState, to: str) -> Plan:
     successor = _require_successor(cluster, state, to) if to else _choose_successor(state, leader)
     config = state.hosts[leader].installed
     if config is None:
-        raise Refused(
-            f"{leader} is the leader, but its etcd was not installed by etcdctl-remote; nothing was changed",
-            "see `status`",
+        raise Refused.unchanged(
+            f"{leader} is the leader, but its etcd was not installed by etcdctl-remote", "see `status`"
         )
     name = cluster.node(to).name if to else membership.member_label(state, successor)
     stage = Stage(
@@ -67,19 +66,17 @@ def _require_successor(cluster: ClusterSpec, state: ClusterState, to: str) -> Me
     """Return the member of the node `to`. Refuse unless it counts for the quorum, or will once the gate has waited."""
     member = member_of(cluster, state, cluster.node(to))
     if member is None or member.learner:
-        raise UsageError(
-            f"{to} is {'a learner' if member else 'not a member'}, so it cannot become the leader; nothing was changed",
+        raise UsageError.unchanged(
+            f"{to} is {'a learner' if member else 'not a member'}, so it cannot become the leader",
             f"run `promote --name {to}` first" if member else f"run `add-node --name {to}` first",
         )
     if to not in state.serving:
-        raise Refused(
-            f"{to} is unhealthy, so it cannot become the leader; nothing was changed",
-            f"see `logs --node {to}`",
+        raise Refused.unchanged(
+            f"{to} is unhealthy, so it cannot become the leader", f"see `logs --node {to}`"
         )
     if reason := _why_not_counted(member, without_recent_boots(state)):
-        raise Refused(
-            f"{reason}, so it should not become the leader; nothing was changed",
-            "fix that, or name another member",
+        raise Refused.unchanged(
+            f"{reason}, so it should not become the leader", "fix that, or name another member"
         )
     return member
 
@@ -101,9 +98,8 @@ def _choose_successor(state: ClusterState, leader: str) -> Member:
     if not candidates:
         reasons = (_why_not_counted(voter, after_wait) for voter in followers)
         why = "; ".join(filter(None, reasons))
-        raise Refused(
-            f"{leader} is the leader, and no other voter is ready to take over{f': {why}' if why else ''}; "
-            "nothing was changed",
+        raise Refused.unchanged(
+            f"{leader} is the leader, and no other voter is ready to take over{f': {why}' if why else ''}",
             "see `status`",
         )
     ready_now = [voter for voter in candidates if _why_not_counted(voter, state) is None]

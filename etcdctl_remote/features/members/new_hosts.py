@@ -91,17 +91,17 @@ def _refuse_address(desired: DesiredState, state: ClusterState, node: NodeSpec) 
     holder = member_at_url(state.members, peer)
     own_member = member_of(desired.cluster, state, node)
     if own_member and holder is None:
-        raise Refused(
+        raise Refused.unchanged(
             f"{node.name} is member {own_member.id:x} at {' '.join(own_member.peer_urls)}, "
-            f"but the inventory gives it {peer}; nothing was changed",
+            f"but the inventory gives it {peer}",
             f"its host does not have that member's data: run `replace-node --name {node.name}`"
             if host and host.data is not Data.MEMBER
             else advise_peer_url(desired.cluster, node, own_member),
         )
     claimed_ids = membership.claimed_ids(host)
     if holder and holder.started and holder.name != node.name and holder.id not in claimed_ids:
-        raise Refused(
-            f"{peer} is the address of member {holder.id:x} ({holder.name}), not of {node.name}; nothing was changed",
+        raise Refused.unchanged(
+            f"{peer} is the address of member {holder.id:x} ({holder.name}), not of {node.name}",
             f"see `members`; remove that member first with `remove-node --name {holder.id:x}`, or give the node another "
             "address or its old name",
         )

@@ -50,9 +50,7 @@ def plan(cluster: ClusterSpec, state: ClusterState, name: str) -> Plan:
             _refuse_unstarted(state, node.name, member)
             stages += promote_stages(state, node.name, member.peer_urls[0])
         elif name and member is None:
-            raise UsageError(
-                f"{name} is not a member; nothing was changed", f"add it with `add-node --name {name}`"
-            )
+            raise UsageError.unchanged(f"{name} is not a member", f"add it with `add-node --name {name}`")
         elif name:
             notes.append(Note.fact(f"{name} is already a voter"))
     if not stages and not name:
@@ -80,8 +78,8 @@ def _refuse_unstarted(state: ClusterState, name: str, member: Member) -> None:
     """Refuse a learner that never started. etcd would only say that it is not in sync."""
     host = state.hosts.get(name)
     if not member.started and not (host and host.unit.running):
-        raise Refused(
-            f"{name} was added and never started; nothing was changed",
+        raise Refused.unchanged(
+            f"{name} was added and never started",
             f"run `{pending_change.command_to_join(state, name)}` to start and promote it",
         )
 

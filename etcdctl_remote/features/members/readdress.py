@@ -90,8 +90,8 @@ def _refuse_outdated(session: Session, state: ClusterState, name: str) -> None:
         if lacks_address(session, node.name, node.bind_address)
     }
     if lost:
-        raise Refused(
-            f"{session.cluster.source.name} has an old address for {', '.join(lost)}; nothing was changed",
+        raise Refused.unchanged(
+            f"{session.cluster.source.name} has an old address for {', '.join(lost)}",
             "write the host's new address into the node's `address`, then run `readdress`",
             {host: f"does not have the address {address}" for host, address in lost.items()},
         )

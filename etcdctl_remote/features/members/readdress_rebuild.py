@@ -98,8 +98,8 @@ def _choose_survivor(survey: CopySurvey) -> Choice:
     refuse_older(ranking, best, newer_backup(ranking, best))
     _refuse_minority(survey, best)
     if best.damaged:
-        raise Refused(
-            f"{best.name} has the newest data, but its files are damaged; nothing was changed",
+        raise Refused.unchanged(
+            f"{best.name} has the newest data, but its files are damaged",
             f"{command_for(best)}, which salvages that data, and rebuilds the cluster at the new addresses",
         )
     return Choice(survey.logs, agreeing_log(survey, best))
@@ -119,7 +119,7 @@ def _refuse_minority(survey: CopySurvey, best: DataCopy) -> None:
     size = longest_list or len(cluster.nodes)
     intact = sum(copy.is_member and copy.usable and copy.complete for copy in survey.ranking.history_of(best))
     if intact < quorum(size):
-        raise Refused(
-            f"only {intact} of {size} members of {cluster.name} have their data; nothing was changed",
+        raise Refused.unchanged(
+            f"only {intact} of {size} members of {cluster.name} have their data",
             f"{command_for(best)}: {best.name} has the newest data that is left, and later writes may be lost",
         )

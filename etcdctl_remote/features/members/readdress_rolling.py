@@ -145,8 +145,8 @@ def refuse_taken(cluster: ClusterSpec, state: ClusterState, moving: Collection[s
         holder = member_at_url(state.members, url)
         owner = nodes[holder.id].name if holder and holder.id in nodes else ""
         if holder and owner not in moving:
-            raise Refused(
-                f"{url} is the address of member {holder.id:x}; nothing was changed",
+            raise Refused.unchanged(
+                f"{url} is the address of member {holder.id:x}",
                 f"run `readdress` without --name to move {owner} too" if owner else "see `members`",
             )
 
@@ -216,8 +216,8 @@ def keep_running_address(
     node = running.node(name)
     if unnamed := {node.bind_address, node.advertised.lower()} - _certified_names(generation, name):
         addresses = untrusted.line(", ".join(sorted(unnamed)), 200)
-        raise Refused(
-            f"{name} reports the address {addresses}, which its certificate does not name; nothing was changed",
+        raise Refused.unchanged(
+            f"{name} reports the address {addresses}, which its certificate does not name",
             f"see `members` and `logs --node {name}`",
         )
     return replace(running, ports=cluster.ports)

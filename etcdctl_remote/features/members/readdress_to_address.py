@@ -67,13 +67,13 @@ def refuse_non_voter(cluster: ClusterSpec, state: ClusterState, name: str) -> No
     if member is None or member.learner:
         role = "a learner" if member else "not a member"
         hint = f"run `promote --name {name}` first" if member else f"add it with `add-node --name {name}`"
-        raise UsageError(f"{name} is {role}; nothing was changed", hint)
+        raise UsageError.unchanged(f"{name} is {role}", hint)
 
 
 def _refuse_absent(session: Session, name: str, address: str, old: str) -> None:
     if readdress_rolling.lacks_address(session, name, address):
-        raise Refused(
-            f"{name} does not have the address {address}; nothing was changed",
+        raise Refused.unchanged(
+            f"{name} does not have the address {address}",
             f"add it on that host with `sudo ip addr add {address}/PREFIX dev INTERFACE` and in its network configuration; "
             f"keep {old} until the move is done",
         )

@@ -89,9 +89,8 @@ def _report_removed(cluster: ClusterSpec, generation: Generation, name: str) -> 
     """Report that a former node is gone. UsageError if its certificates remain, because a finished removal drops them."""
     source = cluster.source.name
     if any(node == name for node, _ in generation.leaves):
-        raise UsageError(
-            f"{name} is not a member and not in {source}, but its removal has not finished: its etcd may still be running; "
-            "nothing was changed",
+        raise UsageError.unchanged(
+            f"{name} is not a member and not in {source}, but its removal has not finished: its etcd may still be running",
             f"put {name} back into {source} and run the task again, or run `sudo systemctl disable --now etcd` on its host",
         )
     note = Note.fact(f"{name} was already removed: it is not a member, and not in {source}")
@@ -122,8 +121,8 @@ def plan(leaver: Leaver, state: ClusterState) -> Plan:
 
 def _refuse_only_voter(leaver: Leaver, state: ClusterState) -> None:
     if not leaver.remaining_members(state.voters):
-        raise UsageError(
-            f"{leaver.target.name} is the only voter of {leaver.cluster.name}; nothing was changed",
+        raise UsageError.unchanged(
+            f"{leaver.target.name} is the only voter of {leaver.cluster.name}",
             "to remove the whole cluster, use `destroy`; to move it, first add another node with `add-node`",
         )
 

@@ -17,7 +17,7 @@ from ...engine.rollout import membership
 from ...engine.rollout.observe_members import observe_members
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
-from ...errors import Refused, mark_unchanged
+from ...errors import Refused
 from ...observed.diagnosis.remedies import OWNER, can_rejoin
 from ...observed.state import ClusterState, Data
 from ...plan.permit import planned_permit
@@ -38,11 +38,9 @@ def remove_dead(session: Session, consent: Consent, name: str) -> Plan:
     target = find(cluster, state, name)
     editing.refuse_uneditable(editing.drop_node, cluster.source, name)
     if sign_of_life := _dead_gate(target.name)(state):  # a gate returns its objection, or None
-        raise mark_unchanged(
-            Refused(
-                f"{sign_of_life}, and only a dead member of an attached cluster is removed",
-                f"remove it with {OWNER}",
-            )
+        raise Refused.unchanged(
+            f"{sign_of_life}, and only a dead member of an attached cluster is removed",
+            f"remove it with {OWNER}",
         )
     leaver = Leaver(cluster, generation=None, target=target, at=datetime.now(UTC))  # no store of ours
     task_plan = membership.with_risks(plan(leaver, state))

@@ -117,16 +117,16 @@ def refuse(hosts: MemberHosts, state: ClusterState, change: Replacement) -> None
         fix = f"first add another node with `add-node`, then run `remove-node --name {old}`"
         if old in state.hosts and runs_without_data(cluster, state.hosts[old]):
             fix = str(rescue_commands(cluster, state, old))
-        raise Refused(f"{old} is the only voter of {cluster.name}; nothing was changed", fix)
+        raise Refused.unchanged(f"{old} is the only voter of {cluster.name}", fix)
     if not (change.same_host or change.resumed) and is_started_voter(cluster, state, change.new):
-        raise Refused(
-            f"{new} is already a voter, so {old} would be removed without a replacement; nothing was changed",
+        raise Refused.unchanged(
+            f"{new} is already a voter, so {old} would be removed without a replacement",
             f"name a node that is not a member yet; to remove {old} anyway, run `remove-node --name {old}`",
         )
     after_removal = replaced_member.once_removed(change, state)
     if not _joins_first(change, state) and (reason := why_not_addable(cluster, change.new, after_removal)):
-        raise Refused(
-            f"etcd would not add {new} once the old member {old} is removed: {reason}; nothing was changed",
+        raise Refused.unchanged(
+            f"etcd would not add {new} once the old member {old} is removed: {reason}",
             _advise_return(cluster, after_removal),
         )
 

@@ -64,13 +64,13 @@ def _refuse_unless_done(cluster: ClusterSpec, state: ClusterState, old: str, new
 
     The operator may have meant another member, which would then stay in the cluster.
     """
-    message = f"{old} is no longer a node or a member; nothing was changed"
+    message = f"{old} is no longer a node or a member"
     if any(new in note.names for note in pending_change.read(state)):
-        raise UsageError(
+        raise UsageError.unchanged(
             message, f"another change of {new} has not finished: find that task with `audit` and run it again"
         )
     if not is_started_voter(cluster, state, cluster.node(new)):
-        raise UsageError(
+        raise UsageError.unchanged(
             message,
             f"`members` lists the members that can be replaced; to only add {new}, run `add-node --name {new}`",
         )

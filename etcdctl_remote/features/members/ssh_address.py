@@ -51,8 +51,8 @@ def refuse_other_machine(current: Host, reached: Host, address: str) -> None:
     current_id = untrusted.line(current.run(_BOOT).text, most=100)
     reached_id = untrusted.line(reached.run(_BOOT).text, most=100)
     if current_id != reached_id:
-        raise Refused(
-            f"SSH to {address} reaches a different machine than {current.name}; nothing was changed",
+        raise Refused.unchanged(
+            f"SSH to {address} reaches a different machine than {current.name}",
             f"its boot id is {reached_id}, and that of {current.name} is {current_id}: check which machine has {address}, "
             "and your SSH configuration",
         )

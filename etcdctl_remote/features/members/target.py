@@ -45,9 +45,7 @@ def find(cluster: ClusterSpec, state: ClusterState, name: str) -> Target:
             raise UsageError(f"member {name} is the node {owner}", f"use its name: --name {owner}")
     choices = [node.name for node in cluster.nodes]
     choices += [member.name or f"{member.id:x}" for member in without_node]
-    raise UsageError(
-        f"no node or member is named {name}; nothing was changed", f"choose one of: {', '.join(choices)}"
-    )
+    raise UsageError.unchanged(f"no node or member is named {name}", f"choose one of: {', '.join(choices)}")
 
 
 def is_unknown(cluster: ClusterSpec, state: ClusterState, name: str) -> bool:
@@ -62,8 +60,8 @@ def refuse_ambiguous(
 ) -> None:
     """Refuse unless it is certain which member a node is: the wrong member could be changed."""
     if reasons := list(_ambiguities(cluster, state, node, member)):
-        raise Refused(
-            f"it is not certain which member {node.name} is; nothing was changed",
+        raise Refused.unchanged(
+            f"it is not certain which member {node.name} is",
             "`members` lists all members; you can also name a member by its id",
             {node.name: "; ".join(reasons)},
         )

@@ -36,8 +36,8 @@ def write(cluster: ClusterSpec, folder: Path) -> MonitoringFiles:
         own_header = header(cluster).encode()  # how our configuration for this cluster begins
         for_this_cluster = CONFIG in present and (folder / CONFIG).read_bytes().startswith(own_header)
         if present and not for_this_cluster:
-            raise Refused(
-                f"{folder / present[0]} was not written for {cluster.name}; nothing was changed",
+            raise Refused.unchanged(
+                f"{folder / present[0]} was not written for {cluster.name}",
                 "choose a folder of its own for --out",
             )
         folder.mkdir(parents=True, exist_ok=True)

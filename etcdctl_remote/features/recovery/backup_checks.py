@@ -21,13 +21,13 @@ def refuse_newer(cluster: ClusterSpec, backup: FetchedBackup) -> None:
     if backup.manifest and backup.manifest.too_new_for(cluster.version):
         saved_by = Version.parse_leading(backup.manifest.version)
         if not allows(cluster, "upgrade"):  # an attached cluster, whose version we cannot change
-            raise UsageError(
-                f"{backup.name} was saved by etcd {saved_by}, but the members have {cluster.version}; nothing was changed",
+            raise UsageError.unchanged(
+                f"{backup.name} was saved by etcd {saved_by}, but the members have {cluster.version}",
                 "upgrade them first, or choose an older backup from `backup.list`",
             )
-        raise UsageError(
+        raise UsageError.unchanged(
             f"{backup.name} was saved by etcd {saved_by}, but the inventory asks for {cluster.version}, which may not be "
-            "able to read it; nothing was changed",
+            "able to read it",
             f'set `version: "{saved_by}"` in the inventory: the restore installs it. Or choose an older backup from '
             "`backup.list`",
         )
@@ -36,9 +36,9 @@ def refuse_newer(cluster: ClusterSpec, backup: FetchedBackup) -> None:
 def refuse_other_cluster(cluster: ClusterSpec, backup: FetchedBackup) -> None:
     """Refuse a file without a manifest that lists only members of another cluster, unless `--foreign` was given."""
     if not backup.foreign and _lists_only_strangers(cluster, backup.members):
-        raise Refused(
+        raise Refused.unchanged(
             f"{backup.name} is a backup of another cluster: none of its members matches a name or address in the "
-            f"inventory of {cluster.name}; nothing was changed",
+            f"inventory of {cluster.name}",
             f"use the inventory of that cluster. Add `--foreign` if you mean to restore it into {cluster.name}, or if all "
             "nodes have changed their names and addresses",
             backup.members,

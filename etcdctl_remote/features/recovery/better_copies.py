@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
-from ...errors import Refused, mark_unchanged
+from ...errors import Refused
 from ...observed.data.copies import (
     AFTER_LOSS,
     CopyKind,
@@ -80,7 +80,7 @@ def passing_over(better: DataCopy, chosen: DataCopy) -> Plan:
     danger = Danger(
         Circumstance.GIVES_UP_WRITES, f"{describe(better)} has writes that {describe(chosen)} lacks"
     )
-    objection = mark_unchanged(Refused(Coded(danger.code, danger), command_for(better)))
+    objection = Refused.unchanged(Coded(danger.code, danger), command_for(better))
     return Plan("").with_dangers([danger]).with_objection(objection)
 
 

@@ -16,7 +16,7 @@ from ...engine.rollout.checks.quota import refuse_beyond_quota
 from ...engine.rollout.restore_state import SALVAGED
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
-from ...errors import Refused, mark_unchanged
+from ...errors import Refused
 from ...observed.data.copies import DataCopy
 from ...observed.diagnosis.data_loss import with_data
 from ...observed.diagnosis.remedies import wording_of
@@ -67,7 +67,7 @@ def _refuse_running(installation: Installation, state: ClusterState, node: str) 
     if node in with_data(state) and state.hosts[node].unit.running:
         stop = wording_of(installation.cluster, state).stop()
         message = f"etcd still runs on {node}, so its files may change"
-        raise mark_unchanged(Refused(message, f"{stop}, then run the task again", rerun=True))
+        raise Refused.unchanged(message, f"{stop}, then run the task again", rerun=True)
 
 
 def recover_salvaged(

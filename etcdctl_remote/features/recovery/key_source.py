@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from ...engine.session.session import Session
-from ...errors import Failed, Refused, UsageError, error_text, mark_unchanged
+from ...errors import Failed, Refused, UsageError, error_text
 from ...etcd.api.gateway import ERRORS, MemberApi
 from ...etcd.files.revisions import Revisions
 from ...observed.data import keys
@@ -118,7 +118,7 @@ class KeyReader:
         except ERRORS as error:
             for etcd_error, meaning in _REVISION_ERRORS.items():
                 if etcd_error in str(error):
-                    raise mark_unchanged(UsageError(f"revision {revision} {meaning}")) from error
+                    raise UsageError.unchanged(f"revision {revision} {meaning}") from error
             message = f"{self.node}: the keys cannot be read: {error_text(self.node, error)}"
             raise Failed(message, "see `health`") from error
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ...desired.inventory.model import ClusterSpec
-from ...errors import Refused, mark_unchanged
+from ...errors import Refused
 from ...observed.diagnosis import data_loss
 from ...observed.diagnosis.remedies import RESTORE, wording_of
 from ...observed.diagnosis.split import describe_split
@@ -15,18 +15,17 @@ def refuse_quorum(cluster: ClusterSpec, state: ClusterState, node: str = "") -> 
     """Refuse if the cluster has a quorum. Unless a `node` is named, also refuse if it is split or may have a quorum."""
     if state.has_quorum:
         replacement = when("to replace a lost member", wording_of(cluster, state).replace("NODE"))
-        raise Refused(
-            f"{cluster.name} has a quorum, so there is nothing to recover; nothing was changed",
+        raise Refused.unchanged(
+            f"{cluster.name} has a quorum, so there is nothing to recover",
             steps(replacement if len(state.voters) > 1 else NO_FIX, when("to go back to a backup", RESTORE)),
         )
     if node:
         return
     if split := describe_split(state):
-        raise mark_unchanged(Refused("only you know whose data is right", split.sentence))
+        raise Refused.unchanged("only you know whose data is right", split.sentence)
     if silent := may_serve_unseen(state):
-        raise Refused(
-            f"etcd runs on {', '.join(silent)}, but does not report whether {cluster.name} has a quorum; nothing was "
-            "changed",
+        raise Refused.unchanged(
+            f"etcd runs on {', '.join(silent)}, but does not report whether {cluster.name} has a quorum",
             "see `health` and `logs`. If the other members are lost for good, "
             f"`recover --node {_only_host_with_data(state) or 'NODE'}` rebuilds the cluster from the data of that node",
         )
@@ -65,8 +64,8 @@ def refuse_startable(cluster: ClusterSpec, state: ClusterState, source: str = ""
                 f"run `start`. If `status` shows that they cannot start or find each other, `recover --node {node}` "
                 "rebuilds the cluster from the data of that node"
             )
-        raise Refused(
+        raise Refused.unchanged(
             f"{len(voters)} of {size} members of {name} still have their data, which is enough for a quorum: there is "
-            "nothing to recover; nothing was changed",
+            "nothing to recover",
             advice,
         )

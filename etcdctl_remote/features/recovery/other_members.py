@@ -60,9 +60,9 @@ def refuse_running(installation: Installation, state: ClusterState) -> None:
     else:
         running = _find_responding(session, unlisted)
     if running:
-        raise Refused(
+        raise Refused.unchanged(
             f"members that are not in the inventory would keep running as a second {session.cluster.name}: "
-            f"{', '.join(running)}; nothing was changed",
+            f"{', '.join(running)}",
             "add each of these members to the inventory, without `remove: true`, or stop it for good: disable etcd on its "
             "host, and run `remove-node --name NAME` if the cluster has a quorum",
             running,

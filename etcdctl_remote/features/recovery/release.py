@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec, Version
 from ...engine.rollout.checks.release import member_versions
-from ...errors import Refused, mark_unchanged
+from ...errors import Refused
 from ...observed.state import ClusterState
 from ...values.codes import Coded
 
@@ -34,7 +34,7 @@ def refuse_newer_data(cluster: ClusterSpec, state: ClusterState, node: str, stor
             f"{node} has data of etcd {version.minor_version}, but the inventory asks for {cluster.version}"
         )
         fix = f'set `version: "{version}"` in the inventory, then run the task again'
-        raise mark_unchanged(Refused(Coded("other-version", message), fix, rerun=True))
+        raise Refused.unchanged(Coded("other-version", message), fix, rerun=True)
 
 
 def _other_versions(cluster: ClusterSpec, state: ClusterState) -> dict[str, Version]:

@@ -37,7 +37,7 @@ from ...engine.rollout.checks.quota import refuse_beyond_quota
 from ...engine.rollout.restore_state import RestoreNote, describe_run, finishing_task
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
-from ...errors import Refused, mark_unchanged
+from ...errors import Refused
 from ...etcd.files.bbolt import size_for_quota
 from ...local.background import start_in_background
 from ...observed.state import ClusterState
@@ -187,7 +187,7 @@ def repetition(job: Rebuild, backup: FetchedBackup, revision: int | None) -> Pla
         f"{describe_run(last, job.at)}, has replaced the data already: a second restore would lose the writes since",
     )
     hint = f"run `{finishing_task(job.cluster, last)}`, which does the work that it has left, and keeps all writes"
-    objection = mark_unchanged(Refused(Coded(danger.code, danger), hint))
+    objection = Refused.unchanged(Coded(danger.code, danger), hint)
     return Plan("").with_dangers([danger]).with_objection(objection)
 
 

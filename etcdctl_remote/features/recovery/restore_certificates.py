@@ -73,9 +73,9 @@ def refuse_new_ca_for(cluster: ClusterSpec, copy: HostCopy) -> None:
 def _refuse_new_ca(cluster: ClusterSpec, backup: str, elsewhere: Certificates | None) -> None:
     """Refuse to restore a backup without certificates on a computer that has none, if another backup has them."""
     if elsewhere:
-        raise Refused(
+        raise Refused.unchanged(
             f"there are no certificates of {cluster.name} on this computer or next to {backup}. The newest ones are "
-            f"{elsewhere.name} in {elsewhere.url}, but their origin is not verified; nothing was changed",
+            f"{elsewhere.name} in {elsewhere.url}, but their origin is not verified",
             f"if only people you trust can write to that location, run {elsewhere.command}, then run the task again. "
             "Or create a new CA with `certs.init`: every client will then need a new certificate",
         )

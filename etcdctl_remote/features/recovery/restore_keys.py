@@ -25,7 +25,7 @@ from ...engine.rollout.observe_members import observe_members
 from ...engine.session.cache import work_folder
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
-from ...errors import Failed, Refused, UsageError, mark_unchanged
+from ...errors import Failed, Refused, UsageError
 from ...observed.clients import patroni
 from ...observed.clients.patroni import Scopes
 from ...observed.data.keys import Keys, Selection
@@ -140,7 +140,7 @@ def _require_keys(
         advice = SourceSearch(replace(request, wanted=absent), member, state, folder).advise(former)
     if isinstance(absent, Selection) and former.entries:
         return [f"{lack}; {advice}"]
-    raise mark_unchanged(UsageError(lack, advice))
+    raise UsageError.unchanged(lack, advice)
 
 
 def describe_success(wanted: Selection | NamespaceKeys, plan: Plan) -> str:
@@ -164,9 +164,7 @@ def _refuse_disputed(
     for node in sorted(other_nodes):
         if digests(KeyReader(session, node).read(former.selection, revision)) != expected:
             message = f"the members disagree about these keys at revision {revision}"
-            raise mark_unchanged(
-                Refused(Coded("data-differs", message), "run `compare`, which names the repair")
-            )
+            raise Refused.unchanged(Coded("data-differs", message), "run `compare`, which names the repair")
 
 
 def _patroni_keys(session: Session, request: KeyRequest, former: FormerKeys) -> set[bytes]:
@@ -193,13 +191,11 @@ def _refuse_without_room(cluster: ClusterSpec, state: ClusterState, new_bytes: i
     """Refuse during an alarm, and if the keys may raise one. A value may take twice its size in etcd's pages."""
     for name, endpoint in state.endpoints.items():
         if endpoint.alarms:
-            raise mark_unchanged(
-                Refused("an alarm is active, so etcd rejects writes", "run `alarms.resolve`")
-            )
+            raise Refused.unchanged("an alarm is active, so etcd rejects writes", "run `alarms.resolve`")
         quota = running_quota(cluster.node(name), state.hosts[name])
         if quota and max(endpoint.db_size, endpoint.db_in_use + 2 * new_bytes) >= quota:
             message = f"{size(new_bytes)} more may fill the database of {name}, whose quota is {size(quota)}"
-            raise mark_unchanged(Refused(message, f"see `usage`, or {advise_raising(state.hosts[name])}"))
+            raise Refused.unchanged(message, f"see `usage`, or {advise_raising(state.hosts[name])}")
 
 
 def _unwritten(written: Keys, former: FormerKeys, member: KeyReader) -> list[bytes]:

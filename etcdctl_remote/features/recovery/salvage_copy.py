@@ -14,7 +14,7 @@ from pathlib import Path
 from ...desired.etcd import versions
 from ...desired.inventory.model import ReleaseSpec
 from ...engine.session.cache import cache_dir, work_folder
-from ...errors import Problem, Refused, UsageError, mark_unchanged
+from ...errors import Problem, Refused, UsageError
 from ...local import durable
 from ...values.quantities import size
 from ..backups.programs import unpack_local_programs
@@ -112,12 +112,12 @@ def _newest_patch_release(minor: int, tell: Tell) -> Path:
     minor_version = f"3.{minor}"
     advice = "add `--etcd DIR`, a folder with the programs of the member's release"
     if minor_version not in versions.minor_versions():
-        raise mark_unchanged(Refused("the files name no version of etcd that this program knows", advice))
+        raise Refused.unchanged("the files name no version of etcd that this program knows", advice)
     try:
         programs = unpack_local_programs(ReleaseSpec(), versions.newest(minor_version), cache_dir(), tell)
     except Problem as problem:
-        raise mark_unchanged(
-            Refused(f"etcd {minor_version} is needed, but cannot be had: {problem.what}", advice)
+        raise Refused.unchanged(
+            f"etcd {minor_version} is needed, but cannot be had: {problem.what}", advice
         ) from problem
     if programs is None:
         raise _cannot_run_etcd("no release of etcd for it is available")
@@ -149,7 +149,7 @@ def _check_programs(folder: Path, minor: int) -> Path:
 
 def _cannot_run_etcd(reason: str) -> Refused:
     advice = "`--etcd DIR` must name an unpacked release of etcd for this computer's system and processor"
-    return mark_unchanged(Refused(f"this computer cannot run etcd to replay the log: {reason}", advice))
+    return Refused.unchanged(f"this computer cannot run etcd to replay the log: {reason}", advice)
 
 
 def _write_snapshot(snapshot: Path, out: Path) -> None:
@@ -163,6 +163,6 @@ def _write_snapshot(snapshot: Path, out: Path) -> None:
     free = shutil.disk_usage(out.parent).free
     if free < need:
         message = f"{out.parent}: {size(free)} are free, but {size(need)} are needed"
-        raise mark_unchanged(Refused(message, "free some space there, or choose another `--out`"))
+        raise Refused.unchanged(message, "free some space there, or choose another `--out`")
     with snapshot.open("rb") as source, durable.atomic(out) as target:
         shutil.copyfileobj(source, target, 1 << 20)

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import cast
 
 from ...engine.session.progress import StageReporter, single_stage
-from ...errors import Problem, Refused, UsageError, mark_unchanged
+from ...errors import Problem, Refused, UsageError
 from ...etcd.api.grpc import Grpc
 from ...etcd.files.revisions import Revision, Revisions
 from ...observed.data.copies import CopyKind, DataCopy, rank, written_at
@@ -163,7 +163,7 @@ class SourceSearch:
             hint = "the cluster has such keys. For older values, or keys of another history, give `--from` or `--revision`"
         else:
             hint = self._name_backup(other_backups) or self._give_up(self._backups)
-        return mark_unchanged(UsageError(message, hint))
+        return UsageError.unchanged(message, hint)
 
     def _before(self, deletion: Deletion, history: KeyHistory) -> Source:
         reasons = tuple(self._why_revision(deletion, history))
@@ -300,7 +300,7 @@ def _client_in_dry_run(member: KeyReader) -> Connect | None:
 
 def _several_deletions(message: str, commands: Mapping[str, str]) -> Refused:
     hint = "run one of these. Each brings back all missing keys that its source has; add `-n` to see them"
-    return mark_unchanged(Refused(Coded("several-deletions", message), hint, commands))
+    return Refused.unchanged(Coded("several-deletions", message), hint, commands)
 
 
 def _why_backup(copy: DataCopy, history: KeyHistory) -> Note:

@@ -41,9 +41,9 @@ def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> D
     if expected and manifest and manifest.version != str(version):  # another version may hash differently
         expected = replace(expected, hash=restored.content.hash)
     if expected and expected != restored.content:
-        raise Refused(
+        raise Refused.unchanged(
             f"{source.name} does not match its manifest: it has {describe(restored.content)}, but should have "
-            f"{describe(expected)}; nothing was changed",
+            f"{describe(expected)}",
             "choose another backup from `backup.list`",
         )
     return restored

@@ -248,9 +248,9 @@ def _check_old_keys(job: Rebuild, pause: Pause, why: str) -> Plan:
     """
     session = job.installation.session
     if outdated := _why_outdated(job, pause.old):
-        raise Refused(
+        raise Refused.unchanged(
             f"the previous data could not be rebuilt: {why}. It cannot be moved back as it is, because "
-            f"{outdated}; nothing was changed",
+            f"{outdated}",
             f"fix that, then run the task again. Or {FROM_BACKUP}",
         )
     present_scopes = pause.read_again() or pause.present_scopes
@@ -259,9 +259,8 @@ def _check_old_keys(job: Rebuild, pause: Pause, why: str) -> Plan:
         restored = old_keys.newest(session, {node: (member.data,) for node, member in job.members.items()})
         harm += changed_leaders(pause.old, restored)
     if harm:
-        raise Refused(
-            f"the previous data could not be rebuilt: {why}. If it is moved back as it is, {'; '.join(harm)}; "
-            "nothing was changed",
+        raise Refused.unchanged(
+            f"the previous data could not be rebuilt: {why}. If it is moved back as it is, {'; '.join(harm)}",
             "fix that. Or stop Patroni on all hosts, and let etcd run until Patroni's keys have expired. Then run the "
             "task again",
         )
@@ -298,9 +297,9 @@ def _read_old_data(session: Session, old_state: ClusterState, note: RestoreNote)
     data_dirs = {node: config.data for node, config in old_state.installed.items()}
     old = old_keys.newest(session, {node: (data,) for node, data in data_dirs.items()})
     if old.revision is None and not note.switching:  # no downgrade happens in an unfinished restore
-        raise Refused(
+        raise Refused.unchanged(
             "no database from before the restore could be downloaded and read, so it is unknown whether the members "
-            "would start with it; nothing was changed",
+            "would start with it",
             "check that etcd's user can read member/snap/db in these directories, and that it fits into "
             f"{spool_dir()} on this computer. If it is damaged, {FROM_BACKUP}",
             data_dirs,
@@ -320,10 +319,8 @@ def _refuse_newer(cluster: ClusterSpec, state: ClusterState, note: RestoreNote, 
         fix = f"{wording_of(cluster).say(Remedy.UPGRADE, version=versions.newest(line))} first"
     else:
         fix = f'set `version: "{versions.newest(line)}"` in the inventory, then run the task again: it installs that version'
-    raise Refused(
-        f"the previous data was written by etcd {line}, so etcd {cluster.version} cannot start with it; "
-        "nothing was changed",
-        fix,
+    raise Refused.unchanged(
+        f"the previous data was written by etcd {line}, so etcd {cluster.version} cannot start with it", fix
     )
 
 
@@ -363,8 +360,8 @@ def _refuse_unread(cluster: ClusterSpec, old_state: ClusterState, logs: Mapping[
     unread = {name: config.data for name, config in old_state.installed.items() if name not in logs}
     if len(logs) >= quorum(len(cluster.nodes)):
         return
-    raise Refused(
-        "the logs from before the restore could not be read on a majority of the hosts; nothing was changed",
+    raise Refused.unchanged(
+        "the logs from before the restore could not be read on a majority of the hosts",
         "the reason is shown above. If permission is denied, run `sudo chown -R --reference=DIR DIR` on that host, with "
         "the directory listed here as DIR",
         unread,

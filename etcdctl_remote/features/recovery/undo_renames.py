@@ -94,8 +94,8 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
     data_dir = installation.member(state, min(state.hosts)).data
     note = installation.read_note(state)
     if note is None:
-        raise Refused(
-            f"no host of {cluster.name} has a record of a restore to undo; nothing was changed",
+        raise Refused.unchanged(
+            f"no host of {cluster.name} has a record of a restore to undo",
             "if the last restore is undone already, the previous data is in use again: see `status`"
             f"{_advise_redo(installation.session, state)}",
         )
@@ -173,9 +173,9 @@ def _refuse_without_old_data(
     fix = FROM_BACKUP
     if commands := " or ".join(folders):
         fix = f"run {commands}, which gives all members the previous data of that host. Or {FROM_BACKUP}"
-    raise Refused(
+    raise Refused.unchanged(
         f"there is no data from before the last restore of {cluster.name} on {', '.join(staying)}, which would stay in "
-        "the restored cluster; nothing was changed",
+        "the restored cluster",
         fix,
     )
 
@@ -200,9 +200,9 @@ def _refuse_losing_quorum(
         fix += f"; to get the previous data back anyway, {wording.stop()}, then `restore --undo`"
     else:
         fix += f", or remove the cluster with {wording.say(Remedy.DESTROY)}"
-    raise Refused(
+    raise Refused.unchanged(
         f"before that restore, {_who_had(had_data)} data of {cluster.name}: an undo would leave the cluster without "
-        "a quorum; nothing was changed",
+        "a quorum",
         fix,
     )
 

@@ -43,10 +43,9 @@ def refuse_status_denied(session: Session, state: ClusterState, stops: Collectio
         alternative = ""
         if not advisories.hides_status(newest_patch):
             alternative = f"; or choose etcd {newest_patch}, which does not have this problem"
-        raise Refused(
+        raise Refused.unchanged(
             f"etcd's authentication is enabled, and etcd {root_only[0]} denies `endpoint status` to users without the root "
-            f"role ({advisory_table.HIDDEN_STATUS_BUG}), so the health of its members could not be checked; "
-            "nothing was changed",
+            f"role ({advisory_table.HIDDEN_STATUS_BUG}), so the health of its members could not be checked",
             f"{auth.advise_users(denied, session.cluster.paths.etcdctl)}{alternative}",
             {name: f"{auth.user(name)} does not have the root role ({why})" for name, why in denied.items()},
         )

@@ -14,7 +14,7 @@ from dataclasses import replace
 from ...desired.etcd import advisories, advisory_table
 from ...desired.inventory.model import Version
 from ...engine.session.session import ConfirmedSession
-from ...errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable, mark_unchanged
+from ...errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
 from .release_change import RERUN, ReleaseChange, require_newest_etcdctl
@@ -29,11 +29,9 @@ def check_if_needed(release: Version, running: Collection[Version]) -> bool:
     if any(advisories.has_problem(advisory_table.OLD_LOG_CRASH_BUG, version) for version in running):
         return False  # the checkpoint was made before that member started
     if min(running).minor_version != max(running).minor_version:
-        raise mark_unchanged(
-            Refused(
-                f"etcd {release} may not be able to read the members' logs, which cannot be prepared during an upgrade",
-                f"finish with `upgrade --to {max(running)}`, then run `downgrade --to {release}`",
-            )
+        raise Refused.unchanged(
+            f"etcd {release} may not be able to read the members' logs, which cannot be prepared during an upgrade",
+            f"finish with `upgrade --to {max(running)}`, then run `downgrade --to {release}`",
         )
     return True
 

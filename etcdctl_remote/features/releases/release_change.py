@@ -20,7 +20,7 @@ from ...engine.rollout.membership import refuse_wrong_lists
 from ...engine.rollout.switch_certificates import refuse_lost_revocations
 from ...engine.rollout.trials.new_settings import trial_starts
 from ...engine.session.session import Session
-from ...errors import Failed, Refused, mark_unchanged
+from ...errors import Failed, Refused
 from ...observed import rows
 from ...observed.diagnosis.mixed_versions import downgrade_target
 from ...observed.state import ClusterState
@@ -89,8 +89,8 @@ def require_current_certificates(session: Session) -> Generation:
     """
     generation = session.certs.prepare()
     if generation.unsaved_changes or generation.pending_requests:
-        raise Refused(
-            f"{session.cluster.name} needs new certificates first; nothing was changed",
+        raise Refused.unchanged(
+            f"{session.cluster.name} needs new certificates first",
             "run `rotate-certs`, then run the task again",
             dict.fromkeys(generation.change_lines, "needs new certificates"),
         )
@@ -108,28 +108,24 @@ def require_running_releases(cluster: ClusterSpec, state: ClusterState) -> dict[
                 "repeat the command that installed that version. This rolls the member back to the inventory's "
                 "`version`, which must be the last version that all members ran"
             )
-        raise mark_unchanged(
-            Refused(
-                f"not every member of {cluster.name} is healthy",
-                "check `health` and `logs`, and run `start` to start stopped members. If a member does not start with its "
-                f"etcd version, {fix}. Then run the task again",
-                unhealthy,
-                rerun=True,
-            )
+        raise Refused.unchanged(
+            f"not every member of {cluster.name} is healthy",
+            "check `health` and `logs`, and run `start` to start stopped members. If a member does not start with its "
+            f"etcd version, {fix}. Then run the task again",
+            unhealthy,
+            rerun=True,
         )
     if learners := [name for name, host in state.hosts.items() if host.health.learning]:
         fixes = " and ".join(f"`add-node --name {name}`" for name in learners)
-        raise mark_unchanged(
-            Refused(
-                f"{', '.join(learners)} {'is still a learner' if len(learners) == 1 else 'are still learners'}",
-                f"finish with {fixes}, or cancel with `remove-node --name NODE`; then run the task again",
-            )
+        raise Refused.unchanged(
+            f"{', '.join(learners)} {'is still a learner' if len(learners) == 1 else 'are still learners'}",
+            f"finish with {fixes}, or cancel with `remove-node --name NODE`; then run the task again",
         )
     versions = installed_versions(cluster, state)
     unknown = {name: "its etcd version cannot be determined" for name in state.hosts if name not in versions}
     if unknown:
-        raise mark_unchanged(
-            Refused(f"the etcd version of some members of {cluster.name} is unknown", "see `status`", unknown)
+        raise Refused.unchanged(
+            f"the etcd version of some members of {cluster.name} is unknown", "see `status`", unknown
         )
     return versions
 
@@ -165,8 +161,8 @@ def _refuse_alarmed(state: ClusterState) -> None:
     if alarms := rows.alarms_by_member(state):
         names = {host.member_id: name for name, host in state.hosts.items()}
         kinds = sorted({kind for member_alarms in alarms.values() for kind in member_alarms})
-        raise Refused(
-            f"the alarm {' and '.join(kinds)} is active; nothing was changed",
+        raise Refused.unchanged(
+            f"the alarm {' and '.join(kinds)} is active",
             "follow the advice of `status`, then run the task again",
             {
                 names.get(id) or (f"{id:x}" if id else "no specific member"): ", ".join(member_alarms)

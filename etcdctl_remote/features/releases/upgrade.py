@@ -187,13 +187,13 @@ def _find_v2_usage(session: Session, change: ReleaseChange, state: ClusterState)
     keys_file = V2KeysFile(session, change.backup.stores, datetime.now(UTC))
     usage = v2_usage.find_usage(session, state, keys_file)
     if usage and not change.backup.stores:
-        raise Refused(
-            f"no backup location can take the keys of the v2 API: {'; '.join(change.backup.failures)}; nothing was changed",
+        raise Refused.unchanged(
+            f"no backup location can take the keys of the v2 API: {'; '.join(change.backup.failures)}",
             "make a location of `backup.to` work, then run the task again",
         )
     if usage and len(running) > 1 and change.releases[0].minor_version == "3.6":
-        raise Refused(
-            "to leave the v2 API, all members must run the same version; nothing was changed",
+        raise Refused.unchanged(
+            "to leave the v2 API, all members must run the same version",
             f"run `upgrade --to {max(running)}` first",
         )
     return usage

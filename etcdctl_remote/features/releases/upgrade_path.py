@@ -57,8 +57,8 @@ def find_upgrade_path(
     _refuse_unknown_minors(running)
     same_minor = target.minor_version == highest.minor_version
     if target < highest and not (back and same_minor):
-        raise Refused(
-            f"{_members_on(running, highest)}, and {target} is older; nothing was changed",
+        raise Refused.unchanged(
+            f"{_members_on(running, highest)}, and {target} is older",
             f"run `downgrade --to {target if same_minor else target.minor_version}`",
         )
     if back and target > highest:
@@ -117,7 +117,7 @@ def _refuse_unknown_minors(running: Mapping[str, Version]) -> None:
     }
     if unknown:
         hint = f"known minor versions: {', '.join(versions.minor_versions())}"
-        raise Refused("not every member runs a known etcd version; nothing was changed", hint, unknown)
+        raise Refused.unchanged("not every member runs a known etcd version", hint, unknown)
 
 
 def _refuse_too_far_apart(running: Mapping[str, Version], lowest: Version, highest: Version) -> None:
@@ -127,16 +127,16 @@ def _refuse_too_far_apart(running: Mapping[str, Version], lowest: Version, highe
     by_node = {node: f"runs etcd {version}" for node, version in sorted(running.items())}
     if distance > 1:
         newest_allowed = minors[minors.index(lowest.minor_version) + 1]
-        raise Refused(
-            f"the members are {distance} minor versions apart, but etcd allows only one; nothing was changed",
+        raise Refused.unchanged(
+            f"the members are {distance} minor versions apart, but etcd allows only one",
             f"undo the manual version change by hand, so that no member is newer than {newest_allowed}",
             by_node,
         )
     floor, why = FLOORS.get(lowest.minor_version, ("0.0.0", ""))
     if distance == 1 and lowest < Version.parse(floor):
-        raise Refused(
+        raise Refused.unchanged(
             f"an upgrade to {highest.minor_version} was started too early: a member runs {lowest} and must run {floor} "
-            "first; nothing was changed",
+            "first",
             f"{why}. While the cluster version is still {lowest.minor_version}, roll the members on "
             f"{highest.minor_version} back to {versions.newest(lowest.minor_version)} by hand, then upgrade again",
             by_node,
@@ -156,8 +156,8 @@ def check_downgrade(running: Mapping[str, Version], target: Version) -> bool:
             f"run `upgrade --to {target}`",
         )
     if distance > 1:
-        raise Refused(
-            f"{_members_on(running, highest)}, and etcd downgrades one minor version at a time; nothing was changed",
+        raise Refused.unchanged(
+            f"{_members_on(running, highest)}, and etcd downgrades one minor version at a time",
             f"run `downgrade --to {minors[minors.index(highest.minor_version) - 1]}` first",
         )
     has_begun = lowest.minor_version == target.minor_version  # some member is already downgraded
@@ -165,8 +165,8 @@ def check_downgrade(running: Mapping[str, Version], target: Version) -> bool:
         _refuse_3_4(target)
     # A target below the floor is allowed only if a member already runs it.
     if distance == 1 and _is_below_floor(target) and target not in running.values():
-        raise Refused(
-            f"{_members_on(running, highest)}, and {target} is too old to run beside it; nothing was changed",
+        raise Refused.unchanged(
+            f"{_members_on(running, highest)}, and {target} is too old to run beside it",
             f"run `downgrade --to {target.minor_version}`, then `downgrade --to {target}`",
         )
     return distance == 1
@@ -182,8 +182,8 @@ def downgrade_patch(running: Mapping[str, Version], newest: Version) -> Version:
 
 def _refuse_3_4(target: Version) -> None:
     if target.minor_version == "3.4":
-        raise Refused(
-            "a downgrade from 3.5 to 3.4 is not supported, because etcdctl cannot start one; nothing was changed",
+        raise Refused.unchanged(
+            "a downgrade from 3.5 to 3.4 is not supported, because etcdctl cannot start one",
             "stay on 3.5, or follow etcd's manual procedure, which needs 3.4.32 or newer with "
             "--next-cluster-version-compatible. Disable etcd's authentication before you do: 3.5 logs it in another "
             f"format ({MANUAL_DOWNGRADE_GUIDE})",

@@ -54,4 +54,4 @@ class HistoryPart(Part):
         if expulsion := find_expulsion(self._session.records, state, down):
             message = f"{expulsion}. A start would bring a second {self._session.cluster.name} to life"
             fix = f"{FETCH}, or run `replace-node --name {expulsion.nodes[0]}` to add it as a new member"
-            raise mark_unchanged(Refused(Coded(CODE, message), fix))
+            raise Refused.unchanged(Coded(CODE, message), fix)

@@ -33,7 +33,7 @@ from ...engine.session.deploy_policy import DEPLOY
 from ...engine.session.histories import FETCH
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
-from ...errors import Refused, mark_unchanged
+from ...errors import Refused
 from ...observed.host.change_record import Author, Entry, InventoryEntry
 from ...plan.step import Plan
 from ...values.codes import Coded
@@ -251,7 +251,7 @@ def warn_or_refuse(session: Session, policy: TaskPolicy, reverts: Sequence[Rever
     if codes and policy.outdated is False:  # None means that the task has no `--outdated`
         message = f"{session.cluster.source.name} is an old copy: {'; '.join(map(str, codes))}"
         fix = f"{FETCH}. To go on with this one, add `--outdated`"
-        raise mark_unchanged(Refused(Coded("inventory-outdated", message), fix))
+        raise Refused.unchanged(Coded("inventory-outdated", message), fix)
     plan = Plan("").with_notes(_warning(revert) for revert in reverts if revert not in codes)
     plan = plan.with_dangers(
         Danger(Purpose.INVENTORY_OUTDATED if policy.outdated else code, _warning(revert))
@@ -284,10 +284,10 @@ def correct_advice(session: Session, reverts: Sequence[Revert]) -> Iterator[None
                 f'{FETCH}, or set `version: "{upgrade.applied}"` in this one' if len(reverts) == 1 else FETCH
             )
             message = "; ".join(map(str, reverts))
-            raise mark_unchanged(Refused(Coded("inventory-outdated", message), fix)) from refusal
+            raise Refused.unchanged(Coded("inventory-outdated", message), fix) from refusal
         move = next((revert for revert in reverts if node_of_address(revert.key) in refusal.hosts), None)
         if move and refusal.host_codes[node_of_address(move.key)] == "members-differ":
-            raise mark_unchanged(Refused(Coded("inventory-outdated", str(move)), FETCH)) from refusal
+            raise Refused.unchanged(Coded("inventory-outdated", str(move)), FETCH) from refusal
         if refusal.hosts:
             for revert in reverts:
                 session.ui.warn(f"{revert}. Before you follow other advice, {FETCH}")

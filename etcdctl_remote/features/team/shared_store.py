@@ -29,7 +29,7 @@ from ...engine.session.cache import work_folder
 from ...engine.session.records import Records
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
-from ...errors import Failed, Problem, Refused, UsageError, mark_unchanged
+from ...errors import Failed, Problem, Refused, UsageError
 from ...local import disk, spool
 from ...observed.host.change_record import Record, SharedCopy
 from ...pki import archive, history
@@ -137,8 +137,8 @@ def restore_from_shared(session: Session, policy: TaskPolicy) -> str:
     if copy is None:
         raise _unvouched_refusal(session, records)
     if _has_unshared_state(session, records):
-        raise mark_unchanged(
-            Refused("this folder's certificate store is newer than the shared one", "run `deploy`")
+        raise Refused.unchanged(
+            "this folder's certificate store is newer than the shared one", "run `deploy`"
         )
     return _take(session, records, copy, replacing=True) or "nothing to do"
 
@@ -179,8 +179,8 @@ def _unvouched_refusal(session: Session, records: Records) -> Refused:
     command = (
         Certificates(url, last.shared.name).command if last and last.shared else "`certs.restore --from FILE`"
     )
-    return Refused(
-        f"no majority of the hosts vouches for a readable certificate store in {url}; nothing was changed",
+    return Refused.unchanged(
+        f"no majority of the hosts vouches for a readable certificate store in {url}",
         f"if only people you trust can write to that location, run {command}. Or create new CAs with `certs.init`: every "
         "client then needs a new certificate",
     )
@@ -210,15 +210,13 @@ def _fetch(session: Session, copy: SharedCopy) -> archive.StoreArchive:
 
     spec, location = _open_location(session)
     if copy.name not in location.sizes():
-        raise mark_unchanged(
-            Failed(f"{location.url} has no {copy.name}", "if that folder is in git, pull it")
-        )
+        raise Failed.unchanged(f"{location.url} has no {copy.name}", "if that folder is in git, pull it")
     with work_folder() as folder:
         location.get(copy.name, folder / copy.name, at_most(archive.MAX_BYTES, copy.name, lambda size: None))
         sealed = (folder / copy.name).read_bytes()
     if hashlib.sha256(sealed).hexdigest() != copy.sha256:
         message = f"{copy.name} in {location.url} is not the file that the hosts have recorded"
-        raise mark_unchanged(Refused(message, "delete it, then deploy from a folder that is up to date"))
+        raise Refused.unchanged(message, "delete it, then deploy from a folder that is up to date")
     try:
         return archive.unpack(decrypt(sealed, copy.name, spec.identity, session.ui.password), copy.name)
     except UsageError as problem:

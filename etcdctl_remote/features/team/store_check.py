@@ -16,7 +16,7 @@ from dataclasses import replace
 from ...engine.session.records import Records
 from ...engine.session.session import Session
 from ...engine.session.task_policy import StoreUse, TaskPolicy
-from ...errors import Refused, UsageError, gather, mark_unchanged
+from ...errors import Refused, UsageError, gather
 from ...observed.host import change_record
 from ...observed.host.change_record import Author, HostRecord, Record, StoreState
 from ...observed.state import quorum
@@ -73,7 +73,7 @@ def check_store(session: Session, policy: TaskPolicy, records: Records) -> Sessi
         session.ui.warn(damage.message)  # a damaged store then counts as one with outdated node certificates
         return replace(session, access=replace(session.access, outdated_parts={history.NODES: None}))
     if _forbids(policy, session.access.outdated_parts) and not policy.outdated:  # no `--outdated` was given
-        raise mark_unchanged(Refused(describe(session), advise(session, policy)))
+        raise Refused.unchanged(describe(session), advise(session, policy))
     if session.access.outdated_parts and policy.store is StoreUse.OPTIONAL:
         still_connects = _can_connect(session.access.outdated_parts)
         access = replace(session.access, ignores_store=True, still_connects=still_connects)

@@ -166,9 +166,9 @@ def refuse_risky_release(state: ClusterState) -> None:
     versions = {name: endpoint.version for name, endpoint in state.endpoints.items()}
     running = {name: Version.parse_leading(version) for name, version in versions.items() if version}
     if affected := [name for name, version in running.items() if advisories.diverges_when_killed(version)]:
-        raise Refused(
+        raise Refused.unchanged(
             "in this etcd version, a member that is killed during a defragmentation may end up with wrong data "
-            f"({advisory_table.KILLED_DEFRAG_BUG}); nothing was changed",
+            f"({advisory_table.KILLED_DEFRAG_BUG})",
             wording_on(*state.hosts.values()).say(Remedy.UPGRADE_TO_DEFRAG),
             {name: f"etcd {versions[name]}" for name in affected},
         )

@@ -30,7 +30,7 @@ from ...engine.rollout.lost_certificates import require_certificates
 from ...engine.rollout.restart_member import order, refuse_obstacles, restart_stages
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
-from ...errors import Problem, Refused, mark_unchanged
+from ...errors import Problem, Refused
 from ...observed.state import ClusterState
 from ...plan import conditions
 from ...plan.permit import planned_permit
@@ -163,9 +163,7 @@ def _refuse_unknown_need(boots: Mapping[str, Boot]) -> None:
         message = (
             f"{', '.join(unknown)} cannot tell whether a reboot is needed: `needs-restarting` is missing"
         )
-        raise mark_unchanged(
-            Refused(message, "install the package dnf-utils there, or leave out `--if-needed`")
-        )
+        raise Refused.unchanged(message, "install the package dnf-utils there, or leave out `--if-needed`")
 
 
 def _refuse_hosts(boots: Mapping[str, Boot]) -> None:
@@ -178,9 +176,7 @@ def _refuse_hosts(boots: Mapping[str, Boot]) -> None:
     }
     reasons |= {name: "this program runs there" for name, boot in boots.items() if boot.id == own_boot_id}
     if reasons:
-        raise mark_unchanged(
-            Refused("not every host can be rebooted", "name the others with `--node`", reasons)
-        )
+        raise Refused.unchanged("not every host can be rebooted", "name the others with `--node`", reasons)
 
 
 def own_boot() -> str:

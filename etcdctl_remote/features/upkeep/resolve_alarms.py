@@ -186,9 +186,9 @@ def refuse_missing_voters(cluster: ClusterSpec, state: ClusterState, plan: Plan)
             Fix.also, (replacements.get(name) or run("remove-node", name=name) for name in lost)
         )
         fixes.append(f"bring back {' and '.join(lost)} (if permanently lost, {removing})")
-    raise Refused(
+    raise Refused.unchanged(
         f"{', '.join(away)} {'does' if len(away) == 1 else 'do'} not respond, so no other member can be taken out "
-        "of service for a defragmentation. The alarm stays active; nothing was changed",
+        "of service for a defragmentation. The alarm stays active",
         f"{'; '.join(fixes)}; then run `alarms.resolve`",
     )
 

@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import BinaryIO
 
 from ... import scripts
-from ...errors import Damaged, Failed, Refused, mark_unchanged
+from ...errors import Damaged, Failed, Refused
 from ...observed.host.unit_state import Client
 from ...observed.member.log_secrets import without_secrets
 from ...remote import compression
@@ -221,11 +221,9 @@ def read(path: Path) -> Sums:
 def require_complete(path: Path, check: TrailerCheck) -> Sums:
     """Return the size and checksum of a snapshot whose bytes `check` has taken; Damaged unless it is complete."""
     if not check.sound:
-        raise mark_unchanged(
-            Damaged(
-                f"{path.name} is not a complete snapshot: the checksum at its end does not match its {check.size} bytes",
-                "the file is damaged or truncated; choose another backup from `backup.list`",
-            )
+        raise Damaged.unchanged(
+            f"{path.name} is not a complete snapshot: the checksum at its end does not match its {check.size} bytes",
+            "the file is damaged or truncated; choose another backup from `backup.list`",
         )
     return Sums(check.size, check.sha256)
 

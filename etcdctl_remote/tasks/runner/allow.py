@@ -18,8 +18,8 @@ def _parse_code(word: str) -> Circumstance:
     try:
         return Circumstance(word)
     except ValueError:
-        raise UsageError(
-            f"--allow {untrusted.line(word)}: no danger that needs this flag has that code; nothing was changed",
+        raise UsageError.unchanged(
+            f"--allow {untrusted.line(word)}: no danger that needs this flag has that code",
             "a dry run lists the codes that its plan needs; give the flag once for each. "
             f"These are all codes: {', '.join(Circumstance)}",
         ) from None

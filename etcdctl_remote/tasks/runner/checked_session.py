@@ -207,9 +207,8 @@ def _connect_client_hosts(
 
 def _refuse_edited(path: Path, cluster: ClusterSpec) -> None:
     if reader.load(path) != cluster:
-        raise Refused(
-            f"{path} was edited while this run waited; nothing was changed",
-            "check the file, then run the task again",
+        raise Refused.unchanged(
+            f"{path} was edited while this run waited", "check the file, then run the task again"
         )
 
 

@@ -134,7 +134,7 @@ def _problem(error: BaseException, changes: bool) -> Problem:
     if isinstance(error, Problem):
         return error
     if isinstance(error, LeftAtQuestion):
-        return Interrupted("interrupted at the question; nothing was changed")
+        return Interrupted.unchanged("interrupted at the question")
     if isinstance(error, KeyboardInterrupt):
         hint = str(error) or "run the task again: it continues from the cluster's current state"
         return Interrupted("interrupted", hint if changes else "")

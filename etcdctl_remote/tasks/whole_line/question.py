@@ -37,7 +37,7 @@ def ask_or_refuse(line: Line, doubt: Doubt) -> None:
         for text in explanation:
             output.note(text)
         if not TerminalAsker(output).confirm("Run the line as you typed it?"):
-            raise Declined("not confirmed; nothing was changed")
+            raise Declined.unchanged("not confirmed")
 
 
 def _explanation(line: Line, doubt: Doubt) -> Iterator[str]:

@@ -20,7 +20,7 @@ def root_login(password: Passphrase) -> Login:
 
 
 def wrong_password(password: Passphrase) -> UsageError:
-    return UsageError(
-        "etcd does not accept that password of its root user; nothing was changed",
+    return UsageError.unchanged(
+        "etcd does not accept that password of its root user",
         f"run the task again with the right one; {password.by} says where it is read from. {_IF_LOST}",
     )

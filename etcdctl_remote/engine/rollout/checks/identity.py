@@ -10,7 +10,7 @@ from collections.abc import Collection, Mapping
 
 from ....desired.inventory.model import ClusterSpec
 from ....desired.inventory.other_installation import advise_attaching, new_inventory_path
-from ....errors import Refused, mark_unchanged
+from ....errors import Refused
 from ....observed.data.directory import describe_contents
 from ....observed.diagnosis import data_loss
 from ....observed.diagnosis.other_clusters import advise_other_clusters, describe_other_data
@@ -52,7 +52,7 @@ def describe_adoption(hosts: Mapping[str, HostState]) -> Coded | None:
 def refuse_adoption(hosts: Mapping[str, HostState]) -> None:
     """Refuse any other change while an adoption is unfinished: it would act on the wrong unit."""
     if message := describe_adoption(hosts):
-        raise mark_unchanged(Refused(message, ADOPTION_ADVICE))
+        raise Refused.unchanged(message, ADOPTION_ADVICE)
 
 
 def refuse_early_repair(cluster: ClusterSpec, hosts: Mapping[str, HostState]) -> None:
@@ -63,7 +63,7 @@ def refuse_early_repair(cluster: ClusterSpec, hosts: Mapping[str, HostState]) ->
     adoption = describe_adoption(hosts)
     if adoption and not any(host.installed and not host.old_unit for host in hosts.values()):
         afterwards = "Once the cluster works, `adopt --undo` removes our files"
-        raise mark_unchanged(Refused(adoption, f"{advise_attached_repair(cluster)}. {afterwards}"))
+        raise Refused.unchanged(adoption, f"{advise_attached_repair(cluster)}. {afterwards}")
 
 
 @reports("not-installed")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from ....desired.inventory.model import ClusterSpec
-from ....errors import Refused, mark_unchanged
+from ....errors import Refused
 from ....observed.data.v2_store import is_v2_on
 from ....observed.host.disk import hidden_data
 from ....observed.state import ClusterState, HostState
@@ -29,7 +29,7 @@ def refuse_unlinked_log(plan: Plan, state: ClusterState) -> None:
         hint = (
             "put the link back. If the `*.wal` files there are not that member's, move them elsewhere instead"
         )
-        raise mark_unchanged(Refused(message, hint, unlinked))
+        raise Refused.unchanged(message, hint, unlinked)
 
 
 def v2_dangers(cluster: ClusterSpec, hosts: Iterable[HostState], plan: Plan) -> Iterator[Danger]:

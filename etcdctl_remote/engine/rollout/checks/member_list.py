@@ -86,8 +86,8 @@ def refuse_misplaced(cluster: ClusterSpec, state: ClusterState) -> None:
     """Refuse while voters are not at their inventory addresses: a new member would not find them."""
     if misplaced := misplaced_voters(cluster, state):
         advice = [advise_peer_url(cluster, cluster.node(name), member) for name, member in misplaced.items()]
-        raise Refused(
-            f"the inventory has a new address for {', '.join(misplaced)}; nothing was changed",
+        raise Refused.unchanged(
+            f"the inventory has a new address for {', '.join(misplaced)}",
             "; ".join(dict.fromkeys(map(str, advice))),
             {name: f"is still at {' '.join(member.peer_urls)}" for name, member in misplaced.items()},
         )

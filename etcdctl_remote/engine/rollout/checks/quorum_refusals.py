@@ -16,9 +16,8 @@ from ..desired_state import DesiredState
 
 def auth_refusal(desired: DesiredState, state: ClusterState) -> Refused:
     """Refuse a rolling restart when etcd's auth hides which members have caught up."""
-    return Refused(
-        f"{desired.cluster.name}: members must restart, but etcd's auth keeps etcdctl-remote from checking their health; "
-        "nothing was changed",
+    return Refused.unchanged(
+        f"{desired.cluster.name}: members must restart, but etcd's auth keeps etcdctl-remote from checking their health",
         auth.advise_users(state.denied, desired.cluster.paths.etcdctl),
         {name: auth.denial(name, state.hosts[name]) for name in state.denied},
     )
@@ -29,9 +28,9 @@ def stop_by_hand(desired: DesiredState, state: ClusterState, names: Collection[s
 
     While the quorum is unknown, a deploy stops no member, not even one that has never served.
     """
-    return Refused(
+    return Refused.unchanged(
         f"{desired.cluster.name}: etcd must be stopped on {', '.join(names)} to fix its unit, but deploy stops no member "
-        f"while the quorum is unknown (no clear response from {', '.join(state.uncertain)}); nothing was changed",
+        f"while the quorum is unknown (no clear response from {', '.join(state.uncertain)})",
         f"stop it yourself: run `sudo systemctl stop etcd` on {', '.join(names)}, then `deploy`",
         dict.fromkeys(names, "etcd is not serving clients, and systemd keeps starting it with a wrong unit"),
     )
@@ -55,10 +54,10 @@ def lost_quorum(desired: DesiredState, state: ClusterState) -> Refused:
                 f"{auth.advise_users(state.denied, desired.cluster.paths.etcdctl)}"
             )
         message = f"{desired.cluster.name}: cannot determine whether there is a quorum"
-        return Refused(Coded("quorum-unknown", f"{message}; nothing was changed"), hint, reasons)
-    message = Coded("no-quorum", f"{desired.cluster.name} has lost its quorum; nothing was changed")
+        return Refused.unchanged(Coded("quorum-unknown", message), hint, reasons)
+    message = Coded("no-quorum", f"{desired.cluster.name} has lost its quorum")
     if majority_readdressed(desired.cluster, state):  # the addresses of too many members have changed
-        return Refused(message, advise_start(desired.cluster, state), reasons)
+        return Refused.unchanged(message, advise_start(desired.cluster, state), reasons)
     majority_has_data = len(with_data(state)) >= quorum(state.voter_count(len(desired.cluster.nodes)))
     hint = "run `start`" if majority_has_data else str(advise_recovery(state))
     needs_install = any(host.data is Data.MEMBER and host.installed is None for host in state.hosts.values())
@@ -69,4 +68,4 @@ def lost_quorum(desired: DesiredState, state: ClusterState) -> Refused:
             f"put back the data of {without_data}, then run `deploy`. If the data is lost, remove {without_data} "
             f"from the inventory for one deploy, which installs and starts the other members. Then replace {without_data}"
         )
-    return Refused(message, hint, reasons)
+    return Refused.unchanged(message, hint, reasons)

@@ -38,9 +38,9 @@ def refuse_beyond_quota(cluster: ClusterSpec, source: str, database: int) -> Non
     }
     if too_small:
         where = wording_of(cluster).say(Remedy.SET_QUOTA)
-        raise Refused(
+        raise Refused.unchanged(
             f"the database of {source} is {size(database)}, so members with a `{FLAG}` of {size(min(too_small.values()))} "
-            "would reject all writes; nothing was changed",
+            "would reject all writes",
             f"set `{FLAG}` to more than {database + MAX_WRITE_BYTES} in {where}, then run the task again",
             {name: f"`{FLAG}` is {size(limit)}" for name, limit in too_small.items()},
         )

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import replace
 from functools import partial
 
-from ....errors import Refused, Unreachable, mark_unchanged
+from ....errors import Refused, Unreachable
 from ....observed.data.directory import describe_contents
 from ....observed.diagnosis.data_loss import data_paths
 from ....observed.diagnosis.other_clusters import describe_cloned_host
@@ -139,7 +139,7 @@ def _refuse_failing(
             clone = describe_cloned_host(state, host)
             joined = with_code_of(lines[0], "; ".join(lines))
             hosts[host] = clone.sentence if clone else joined
-        raise mark_unchanged(Refused(message, "follow the advice for each host", hosts))
+        raise Refused.unchanged(message, "follow the advice for each host", hosts)
 
 
 def refuse_unreachable(state: ClusterState) -> None:
@@ -147,7 +147,7 @@ def refuse_unreachable(state: ClusterState) -> None:
     if state.unreachable:
         lost = dict(sorted(state.unreachable.items()))
         fixes = "; ".join(dict.fromkeys(hint.advice for hint in state.hints.values())) or "run the task again"
-        raise mark_unchanged(Unreachable("not every host could be checked", fixes, lost))
+        raise Unreachable.unchanged("not every host could be checked", fixes, lost)
 
 
 def refuse_vanished(desired: DesiredState, state: ClusterState) -> None:
@@ -156,9 +156,9 @@ def refuse_vanished(desired: DesiredState, state: ClusterState) -> None:
     if formed is None or state.formed:  # or a host shows that it has
         return
     marker = desired.cluster.paths.marker
-    raise Refused(
+    raise Refused.unchanged(
         f"no host shows that it was ever a member ({marker}), but certs/{desired.cluster.name} records "
-        f"{desired.cluster.name} as {formed}. A deploy would start an empty cluster; nothing was changed",
+        f"{desired.cluster.name} as {formed}. A deploy would start an empty cluster",
         "if the disks are not mounted, mount them. If the data is lost, run `restore --from latest`. For a new, empty "
         f"cluster, first run `destroy` or move certs/{desired.cluster.name} aside",
         {

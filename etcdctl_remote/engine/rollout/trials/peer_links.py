@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 
-from ....errors import Refused, mark_unchanged
+from ....errors import Refused
 from ....observed.connectivity.setup import Port
 from ....observed.diagnosis.start_obstacles import doubts
 from ....observed.state import ClusterState
@@ -69,7 +69,7 @@ def refuse_unreachable_peers(
             f"members of {session.cluster.name} would not be able to reconnect to each other after a restart: only "
             "their existing connections still work"
         )
-        raise mark_unchanged(Refused(message, _HINT, reasons))
+        raise Refused.unchanged(message, _HINT, reasons)
 
 
 def broken_connections(
@@ -122,7 +122,7 @@ def closed_port_refusal(
         f"{', '.join(names)} {'is' if singular else 'are'} running but disconnected from "
         f"{'its' if singular else 'their'} peers, and a restart would not fix that"
     )
-    return mark_unchanged(Refused(message, _HINT, reasons))
+    return Refused.unchanged(message, _HINT, reasons)
 
 
 def _stalled_pids(state: ClusterState) -> Mapping[str, int]:

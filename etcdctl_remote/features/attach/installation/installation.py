@@ -14,7 +14,7 @@ from ....engine.rollout.checks.safety import refuse_unreachable
 from ....engine.rollout.restart_member import require_runner
 from ....engine.rollout.restore_state import SALVAGED, MovedAside, RestoreNote
 from ....engine.rollout.stability import look_again, observe_stable
-from ....errors import Refused, mark_unchanged
+from ....errors import Refused
 from ....observed.state import AllLinks, ClusterState, Data, HostState
 from ....plan.step import Plan, Stage, Step
 from ....plan.steps.install import InstallRelease
@@ -225,7 +225,7 @@ class AttachedInstallation(Installation):
             if (reason := "; ".join(check(self.members[name], state.hosts[name], self._surroundings[name])))
         }
         if reasons:
-            raise mark_unchanged(Refused(message, "follow the advice for each host above", reasons))
+            raise Refused.unchanged(message, "follow the advice for each host above", reasons)
 
     def _record_path(self, node: str, kind: record.Kind) -> str:
         # Containers on one host may all use the same client port, so their records are also named after their data.

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from ....engine.installation.discovery.found import FoundEtcd
 from ....engine.installation.discovery.platforms import WITH_ETCDUTL
-from ....errors import Refused, mark_unchanged
+from ....errors import Refused
 from ....remote.runners import Stoppable
 from ....values.codes import Coded
 from .locate import Located
@@ -43,15 +43,15 @@ def owners_only(node: str, etcd: FoundEtcd) -> OwnersOnly | None:
 
 def refuse_owners_restore(node: str, member: Located) -> None:
     if restriction := owners_only(node, member.etcd):
-        raise mark_unchanged(
-            Refused(f"{node} cannot be restored in place: {restriction.reason}", restriction.restore)
+        raise Refused.unchanged(
+            f"{node} cannot be restored in place: {restriction.reason}", restriction.restore
         )
 
 
 def refuse_owners_restart(node: str, member: Located) -> None:
     if restriction := owners_only(node, member.etcd):
         message = f"only its owner restarts {node}: {restriction.reason}"
-        raise mark_unchanged(Refused(message, f"`may --act restart --node {node}` says when that is safe"))
+        raise Refused.unchanged(message, f"`may --act restart --node {node}` says when that is safe")
 
 
 def refuse_shared_hosts(members: Mapping[str, Located]) -> None:
@@ -59,7 +59,7 @@ def refuse_shared_hosts(members: Mapping[str, Located]) -> None:
     for node, member in members.items():
         if member.etcd.fellow_members:
             message = f"{node}: {_describe_shared_host(member.etcd)}, so tasks only look at it and back it up"
-            raise mark_unchanged(Refused(Coded("not-managed", message)))
+            raise Refused.unchanged(Coded("not-managed", message))
 
 
 def volume_warning(node: str, etcd: FoundEtcd) -> str:

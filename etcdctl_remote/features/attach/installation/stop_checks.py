@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from .... import scripts
 from ....engine.installation.discovery.found import FoundEtcd
 from ....engine.installation.interface import MemberSettings
-from ....errors import NotOurs, Problem, Refused, Unreachable, gather, mark_unchanged
+from ....errors import NotOurs, Problem, Refused, Unreachable, gather
 from ....observed.connectivity.setup import Port, makes_own_certificate
 from ....observed.diagnosis.start_obstacles import describe_masked
 from ....observed.host.answer import read_encoded_values
@@ -50,7 +50,7 @@ def refuse_bad_certificates(observer: AttachedObserver) -> None:
             reasons[name] = obstacle.problem
     if reasons:
         message = "the members would not connect again after a stop"
-        raise mark_unchanged(Refused(message, "`certs` says what to do", reasons))
+        raise Refused.unchanged(message, "`certs` says what to do", reasons)
 
 
 def refuse_ambiguous(members: Sequence[MemberSettings]) -> None:
@@ -62,7 +62,7 @@ def refuse_ambiguous(members: Sequence[MemberSettings]) -> None:
         listed = " ".join(f"{member.name}={','.join(member.peer_urls)}" for member in members)
         message = f"each member needs its own name and peer URL, but they have {listed}"
         hint = "correct name and initial-advertise-peer-urls in the members' settings"
-        raise mark_unchanged(Refused(message, hint))
+        raise Refused.unchanged(message, hint)
 
 
 def obstacles_to_new_data(member: Located, host: HostState, facts: Mapping[str, str]) -> Iterator[str]:

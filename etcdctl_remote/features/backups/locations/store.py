@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Protocol
 
-from ....errors import Damaged, mark_unchanged
+from ....errors import Damaged
 from ....values.quantities import size
 
 Sent = Callable[[int], None]
@@ -30,11 +30,9 @@ def at_most(most: int, name: str, sent: Sent) -> Sent:
         nonlocal received
         received += count
         if received > most:
-            raise mark_unchanged(
-                Damaged(
-                    f"{name} is larger than expected: more than {size(most)} were received",
-                    "choose another backup from `backup.list`",
-                )
+            raise Damaged.unchanged(
+                f"{name} is larger than expected: more than {size(most)} were received",
+                "choose another backup from `backup.list`",
             )
         sent(count)
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from .... import scripts
-from ....errors import Failed, Refused, mark_unchanged
+from ....errors import Failed, Refused
 from ....remote.exchange import ErrorTail
 from ....remote.host import Command, Host
 from ....values.untrusted import line
@@ -57,7 +57,7 @@ class TimerFolder:
         exit_status = self.host.stream(command, None, take, errors.take)
         if exit_status:
             message = f"{self.url}: {self.path}/{name} cannot be read: {line(errors)}"
-            raise mark_unchanged(Failed(message, "`backup.schedule --show` shows the backups of all hosts"))
+            raise Failed.unchanged(message, "`backup.schedule --show` shows the backups of all hosts")
 
     def _read_only_error(self) -> Refused:
         return Refused(f"{self.url}: only the timer changes {self.path}")

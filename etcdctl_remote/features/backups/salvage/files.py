@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
-from ....errors import Damaged, Refused, mark_unchanged
+from ....errors import Damaged, Refused
 from ....local.spool import refuse_full
 from ....values.quantities import size
 from ....values.untrusted import line
@@ -81,7 +81,7 @@ def find_member_files(data: Path, wal: Path | None = None) -> MemberFiles:
                     by_name[path.name] = path
     except OSError as error:
         message = f"{error.filename} cannot be read: {error.strerror}"
-        raise mark_unchanged(Refused(message, "make a copy that belongs to your user")) from error
+        raise Refused.unchanged(message, "make a copy that belongs to your user") from error
     return _require_data(MemberFiles(by_name), data)
 
 
@@ -104,7 +104,7 @@ def unpack_member_files(
                     directories.setdefault(_data_directory(name), {})[name.name] = path
     except (OSError, EOFError, ValueError, zlib.error, lzma.LZMAError, tarfile.TarError) as error:
         reason = line(str(error).partition(":\n")[0], 200)  # without tarfile's list of tried formats
-        raise mark_unchanged(Damaged(f"{archive} is not a whole tar archive: {reason}", _EXPECTED)) from error
+        raise Damaged.unchanged(f"{archive} is not a whole tar archive: {reason}", _EXPECTED) from error
     depth = min((len(name.parts) for name in directories), default=0)
     outermost = [name for name in directories if len(name.parts) == depth]
     if len(outermost) > 1:
@@ -143,8 +143,8 @@ def _unpack(tar: tarfile.TarFile, entry: tarfile.TarInfo, path: Path, sent: Call
 
 
 def _unpack_yourself(archive: Path, message: str) -> Refused:
-    return mark_unchanged(
-        Refused(f"{archive} {message}", "unpack the data directory yourself, and give that to `--from`")
+    return Refused.unchanged(
+        f"{archive} {message}", "unpack the data directory yourself, and give that to `--from`"
     )
 
 
@@ -153,5 +153,5 @@ def _require_data(files: MemberFiles, source: Path) -> MemberFiles:
         message = (
             f"{source} is no data directory of etcd: it has neither member/snap/db nor a file in member/wal"
         )
-        raise mark_unchanged(Refused(message, _EXPECTED))
+        raise Refused.unchanged(message, _EXPECTED)
     return files

@@ -142,7 +142,7 @@ def _finish(result: Path, errors: str) -> None:
 
 
 def _failure(where: str, reason: str) -> Failed:
-    return Failed(
-        f"{where}: etcd could not replay the log: {reason}; nothing was changed",
+    return Failed.unchanged(
+        f"{where}: etcd could not replay the log: {reason}",
         "keep the member's files. Check that this etcd has the member's version, and enough memory and disk space",
     )

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from ....errors import Refused, mark_unchanged
+from ....errors import Refused
 from ....local.background import start_in_background
 from ....local.spool import refuse_full
 from ....observed.data.v2_store import HOLDS_NO_V2
@@ -158,8 +158,8 @@ class NothingTrue(Refused):
 
 
 def nothing_to_salvage_error(hint: str) -> NothingTrue:
-    return mark_unchanged(
-        NothingTrue("no state that the cluster really had can be recovered from these files", hint)
+    return NothingTrue.unchanged(
+        "no state that the cluster really had can be recovered from these files", hint
     )
 
 
@@ -184,7 +184,7 @@ def salvage(
     with stage("restore a copy of the result, and test a write", _NO_SIZE):
         proof = etcd.prove(folder / replay.RESULT)
     if method.outcome is Outcome.PARTIAL and not proof.content.keys:
-        raise mark_unchanged(NothingTrue("not one key can be read", "restore a backup"))
+        raise NothingTrue.unchanged("not one key can be read", "restore a backup")
     later_keys = findings.later_keys() if method.outcome is Outcome.EARLIER_STATE else []
     committed = max(findings.log.committed, method.base.applied.index)
     return Salvaged(

@@ -16,7 +16,7 @@ from itertools import islice
 from pathlib import Path
 from typing import IO, NamedTuple, TypeVar
 
-from ....errors import Damaged, Refused, mark_unchanged
+from ....errors import Damaged, Refused
 from ....local.spool import refuse_full
 from ....values.quantities import size
 from ....values.untrusted import line
@@ -76,7 +76,7 @@ def unpack(path: Path, sent: Sent) -> None:
     except _ERRORS as error:
         message = f"{path.name} cannot be unpacked: {line(error, 200)}"
         hint = "the file may be damaged or truncated: copy it again, or choose another backup"
-        raise mark_unchanged(Damaged(message, hint)) from error
+        raise Damaged.unchanged(message, hint) from error
 
 
 def _unzip(path: Path, sent: Sent) -> None:
@@ -147,6 +147,4 @@ def _first_names(files: Sequence[_File]) -> str:
 
 
 def _unreadable(path: Path, why: str) -> Refused:
-    return mark_unchanged(
-        Refused(f"{path.name} {why}", "unpack it yourself, and give one snapshot to `--from`")
-    )
+    return Refused.unchanged(f"{path.name} {why}", "unpack it yourself, and give one snapshot to `--from`")

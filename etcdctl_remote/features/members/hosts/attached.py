@@ -79,7 +79,7 @@ def observe(installation: AttachedInstallation, old: str, new: str) -> tuple[Att
     member = installation.members[new]
     state = observe_members(session)
     if new not in state.hosts:
-        raise mark_unchanged(Refused(f"{new}: {state.why_unseen(new)}", "see `status`"))
+        raise Refused.unchanged(f"{new}: {state.why_unseen(new)}", "see `status`")
     if not can_rejoin(state.hosts[new]):
         raise _not_managed_error(
             f"{new}: etcd runs in {member.etcd.runner}, where this task cannot replace it"
@@ -93,7 +93,7 @@ def observe(installation: AttachedInstallation, old: str, new: str) -> tuple[Att
 
 
 def _not_managed_error(why: str) -> Refused:
-    return mark_unchanged(Refused(Coded("not-managed", why), "use the tool that installed the cluster"))
+    return Refused.unchanged(Coded("not-managed", why), "use the tool that installed the cluster")
 
 
 def _client_url(state: ClusterState, node: str) -> str:
@@ -139,12 +139,8 @@ class AttachedHost(MemberHosts):
         )
         join_obstacles = () if self._successor(state, change) else self._obstacles_to_join(state, change)
         if reasons := "; ".join((*data_obstacles, *join_obstacles)):
-            raise mark_unchanged(
-                Refused(
-                    f"{self.node} cannot join again",
-                    "mend that, then run the task again",
-                    {self.node: reasons},
-                )
+            raise Refused.unchanged(
+                f"{self.node} cannot join again", "mend that, then run the task again", {self.node: reasons}
             )
 
     def with_release(self, session: Session, state: ClusterState, *, dry_run: bool) -> Self:
@@ -226,9 +222,7 @@ class AttachedHost(MemberHosts):
         lines.append("on this computer: `compare`")
         message = f"{node} has a wal-dir, so its data must be replaced by hand"
         warnings = "; ".join((*dangers, *stop_checks.bound_units(node, self.surroundings)))
-        return mark_unchanged(
-            Refused(message, "\n".join(lines), {node: warnings} if warnings else {}, rerun=True)
-        )
+        return Refused.unchanged(message, "\n".join(lines), {node: warnings} if warnings else {}, rerun=True)
 
     def _by_hand(self, state: ClusterState, change: Replacement) -> RejoinByHand:
         connections = self.installation.observer.connections
@@ -264,8 +258,8 @@ class AttachedHost(MemberHosts):
         """Refuse if the new member and its peers could not connect. It would stay in the member list as a dead learner."""
         if reasons := broken_connections(self.installation.session, state, [self.node], tls=True):
             message = f"{self.node} and the other members could not connect to each other"
-            raise mark_unchanged(
-                Refused(message, "fix the problem shown for each host, then run the task again", reasons)
+            raise Refused.unchanged(
+                message, "fix the problem shown for each host, then run the task again", reasons
             )
 
     def _obstacles_to_join(self, state: ClusterState, change: Replacement) -> Iterator[str]:

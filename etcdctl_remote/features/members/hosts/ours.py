@@ -122,8 +122,8 @@ def _refuse_intact(change: Replacement, state: ClusterState) -> None:
         return
     marker = host.marker
     if marker and any(member.id == marker.member_id for member in state.members):
-        raise Refused(
-            f"{change.name} still has its member's data, and only etcd is missing; nothing was changed",
+        raise Refused.unchanged(
+            f"{change.name} still has its member's data, and only etcd is missing",
             "run `deploy` to install etcd and start the member with its data",
         )
 

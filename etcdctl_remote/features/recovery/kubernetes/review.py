@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
-from ....errors import Refused, mark_unchanged
+from ....errors import Refused
 from ....plan.step import Note, Plan
 from ....values import untrusted
 from ....values.codes import Coded
@@ -144,7 +144,7 @@ class NamespaceReview:
                     f"restore that owner with `--key`, or run `kubectl create namespace {self._label}`. Then run "
                     "the task again"
                 )
-                raise mark_unchanged(Refused(Coded("namespace-orphaned", message), hint, rerun=True))
+                raise Refused.unchanged(Coded("namespace-orphaned", message), hint, rerun=True)
 
     def _refuse_terminating(self) -> None:
         keys = (key for key, obj in self.former.items() if obj.place.resource == places.NAMESPACES)
@@ -153,7 +153,7 @@ class NamespaceReview:
                 f"Kubernetes would delete the objects again, so wait until `kubectl get namespace {self._label}` no "
                 "longer finds it, then run the task again. Remove a finalizer by hand only if its controller is gone"
             )
-            raise mark_unchanged(Refused(Coded("namespace-terminating", sentence), hint, rerun=True))
+            raise Refused.unchanged(Coded("namespace-terminating", sentence), hint, rerun=True)
 
     @property
     def _label(self) -> str:

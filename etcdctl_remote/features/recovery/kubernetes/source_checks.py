@@ -6,7 +6,7 @@ import difflib
 import enum
 from collections.abc import Collection
 
-from ....errors import Refused, mark_unchanged
+from ....errors import Refused
 from ....plan.step import Plan
 from ....values import untrusted
 from ....values.dangers import Danger, Purpose
@@ -54,7 +54,7 @@ def check_same_cluster(request: KeyRequest, origin: ObjectOrigin) -> Plan:
             "choose another backup from `backup.list`, or use the inventory of that cluster. Add `--foreign` if you "
             "mean to restore it into this one"
         )
-        raise mark_unchanged(Refused(message, hint))
+        raise Refused.unchanged(message, hint)
     return Plan("").with_dangers([Danger(Purpose.FOREIGN_BACKUP, message)])
 
 
