@@ -16,7 +16,7 @@ from ....values.fix import NO_FIX, by_hand, run, when
 from ....values.quantities import join_words
 from . import unit_options
 from .clues import concerned_options, describe_place, is_denied, is_deployed, is_ours, restricting_option
-from .gather import HostEvidence
+from .gather import HostEvidence, NamedPath
 from .unit_options import UnitOption
 
 _SYMPTOMS = ("unhealthy", "needs-repair", "never-started", "told-to-stop", "no-cause-found")
@@ -120,8 +120,18 @@ def _closed_path(member: HostEvidence) -> tuple[str, str] | None:
         if option:
             return _describe_restriction(member, logged.path, option)
         if logged.is_closed and "permission denied" in " ".join(member.log.etcd):
-            return f"etcd's user cannot enter {logged.entry}", f"give that user access to {logged.entry}"
+            return f"etcd's user cannot enter {logged.entry}", _advise_access(member, logged)
     return None
+
+
+def _advise_access(member: HostEvidence, closed: NamedPath) -> str:
+    """A folder of a third account may be right, and the unit's user wrong."""
+    fix = f"give that user access to {closed.entry}"
+    owner, _, _ = closed.owner.partition(":")
+    for user in unit_options.with_names(member.options, ("User",)):
+        if owner not in ("root", user.value) and not is_ours(member, user):
+            return f"correct User in {user.place} if etcd is to run as {owner}, or else {fix}"
+    return fix
 
 
 def _describe_restriction(member: HostEvidence, path: str, option: UnitOption) -> tuple[str, str]:

@@ -190,3 +190,12 @@ def test_a_program_that_may_not_be_executed_is_not_blamed_on_its_line_in_the_uni
     program = NamedPath("/bin/etcd", "/bin/etcd", "root:root", "700")
     failing = member("n3", "ExecStart=…", log=Excerpt(systemd=denied, could_not_run=True), paths=(program,))
     assert str(cause_in(failing).fix) == "let etcd's user execute /bin/etcd, then run `deploy`"
+
+
+@pytest.mark.parametrize(
+    ("owner", "first_words"), [("etcd:etcd", "correct User in"), ("root:root", "give that user")]
+)
+def test_the_units_user_is_doubted_if_a_closed_folder_belongs_to_a_third_account(owner, first_words):
+    folder = NamedPath("/data", "/data", owner, "700", is_closed=True)
+    log = Excerpt(etcd=("open /data: permission denied",))
+    assert str(cause_in(member("n3", "User=nobody", log=log, paths=(folder,))).fix).startswith(first_words)
