@@ -164,12 +164,16 @@ class Executor:
     def _pause(self, reason: str, began: float, state: ClusterState) -> None:
         """Report what is awaited, and sleep so that the hosts have time to start etcd.
 
-        The pause is as long as the last observation took, or a tenth of the wait so far if that is longer.
+        The hosts rest for as long as they took to answer, or a tenth of the wait so far if that is longer. They already
+        rest while the observation waits at the port of a starting etcd, which answers at the instant that it is ready.
         """
         self.tell(Waiting(reason))
         now = self.clock()
-        pause = max(now - state.taken_at, (now - began) / 10)
-        self.sleep(max(self.interval, min(LONGEST_PAUSE, pause)))
+        answers = (host.read_at for host in state.hosts.values() if host.read_at > state.taken_at)
+        answered_at = max(answers, default=now)
+        back_off = 0.0 if any(map(_has_just_got_ready, state.hosts.values())) else (now - began) / 10
+        rest = min(LONGEST_PAUSE, max(answered_at - state.taken_at, back_off))
+        self.sleep(max(self.interval, answered_at + rest - now))
 
     def _opens_gate(self, state: ClusterState, stage: Stage) -> bool:
         """Whether an observation from just before a stage opens its gate. A permit needs the members' peer links in it."""
@@ -322,6 +326,11 @@ def _is_confirmed_outage(gate: Gate | None, state: ClusterState) -> bool:
     if not isinstance(gate, Permit) or Risk.OUTAGE not in gate.accepted:
         return False
     return {intent.target for intent in gate.intents}.issuperset(state.hosts)
+
+
+def _has_just_got_ready(host: HostState) -> bool:
+    """Whether etcd was still starting when its host answered, but has answered at its port since."""
+    return host.unit.active == "activating" and host.wire is not None and host.wire.links is not None
 
 
 def _will_not_get_ready(host: HostState, state: ClusterState) -> bool:
