@@ -36,6 +36,9 @@ from .promote import promote_stages
 LEARNER_READY_SHARE = 0.9
 """Share of the leader's log that etcd wants a learner to have (`readyPercentThreshold`)."""
 
+SMALL_DATABASE = 17 << 20
+"""Bytes up to which a learner's disk does not show that the database has arrived: an empty one is as large."""
+
 
 @dataclass(frozen=True)
 class Joiner:
@@ -273,6 +276,8 @@ class CatchUp:
     """A gate that opens once a learner has applied nearly all entries. Until then it reports progress and time left.
 
     etcd does not respond until it has caught up. It first receives the whole database, which is seen on its disk.
+    That transfer often loses the request by which the learner announces itself. It then stays silent until it asks
+    again, after 5 s and two election timeouts (`publishV3` in server/etcdserver/server.go), however small the database.
     """
 
     node: str
@@ -296,7 +301,7 @@ class CatchUp:
 
     def _describe_download(self, state: ClusterState, received: int) -> str:
         total = state.largest_database
-        if not received:
+        if not received or total <= SMALL_DATABASE:
             return ""
         if received >= total:
             return f"{self.node} has received the database ({size(received)}) and is loading it"

@@ -208,6 +208,16 @@ def test_a_learner_without_identity_gets_it_only_from_its_own_log(tmp_path: Path
     assert [(file.path, file.content) for file in written] == ([(path, identity)] if own_log else [])
 
 
+def test_a_database_too_small_to_see_on_the_learner_is_not_reported_as_arriving(tmp_path: Path) -> None:
+    desired, world = growing_cluster(tmp_path, start=3, end=4)
+    run(without_promotion(plan(desired, world.observe(), ["n4"])), world)
+    state = world.observe()
+    # The learner has all of the database. The file that is seen is raft's snapshot, which holds no keys.
+    silent = replace(state.hosts["n4"], endpoint=None, db_file_bytes=10 << 10)
+    state = replace(state, hosts={**state.hosts, "n4": silent})
+    assert CatchUp("n4")(state) == "n4: etcd does not respond yet"
+
+
 def test_learner_catch_up_progress_is_reported(tmp_path: Path) -> None:
     desired, world = growing_cluster(tmp_path, start=3, end=4)
     addition = plan(desired, world.observe(), ["n4"])
