@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ...local.background import start_in_background
 from ...observed.state import ClusterState
 from ...pki.store_trial import refuse_unsuitable_folder
 from ...plan.key_uploads import refuse_recorded
@@ -27,8 +28,9 @@ def refuse_unready(session: Session, desired: DesiredState, state: ClusterState,
         units=unit.customised_nodes(desired.cluster, with_new_unit),
         skips=session.ui.skips,
     )
+    sudo_check = start_in_background(refuse_recorded, session.fleet, plan)
     checks.refuse_failing(desired.cluster, desired.generation, session.fleet, scope)
-    refuse_recorded(session.fleet, plan)  # if sudo would record a private key that we upload
+    sudo_check.result()  # raises if sudo would record a private key that we upload
     if state.formed:
         refuse_partitioned(session, state)
         started = {step.host for step in plan.steps if isinstance(step, StartEtcd | RestartEtcd)}
