@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..values.codes import Coded
+from ..values.quantities import grouped
 from .data.quota import running_quota
 from .diagnosis.remedies import runner_on
 from .health import Role, StatusRow
@@ -31,11 +32,8 @@ def rows(
 
 def alarms_by_member(state: ClusterState) -> dict[int, tuple[str, ...]]:
     """Return every alarm that any member reports, by the member that raised it."""
-    by_member: dict[int, tuple[str, ...]] = {}
-    for endpoint in state.endpoints.values():
-        for member, alarm in endpoint.alarms:
-            by_member[member] = tuple(sorted({*by_member.get(member, ()), alarm}))
-    return by_member
+    by_member = grouped(alarm for endpoint in state.endpoints.values() for alarm in endpoint.alarms)
+    return {member: tuple(sorted(set(kinds))) for member, kinds in by_member.items()}
 
 
 def outside_code(state: ClusterState, node: str) -> str | None:

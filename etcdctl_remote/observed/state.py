@@ -16,6 +16,7 @@ from functools import cached_property
 from ..etcd.api.responses import DENIAL
 from ..values.finding import Finding
 from ..values.fix import NO_FIX, Fix
+from ..values.quantities import grouped
 from .diagnosis.log_reader import Failure
 from .diagnosis.next_start import NextStart
 from .health import Health
@@ -329,11 +330,8 @@ class ClusterState:
     @property
     def cluster_ids(self) -> dict[int, tuple[str, ...]]:
         """Every cluster id that answers, with the nodes that gave it."""
-        nodes_by_id: dict[int, tuple[str, ...]] = {}
-        for node, host in sorted(self.hosts.items()):
-            if host.cluster_id is not None:
-                nodes_by_id[host.cluster_id] = (*nodes_by_id.get(host.cluster_id, ()), node)
-        return nodes_by_id
+        answers = grouped((host.cluster_id, node) for node, host in sorted(self.hosts.items()))
+        return {id: tuple(nodes) for id, nodes in answers.items() if id is not None}
 
     @property
     def voters(self) -> tuple[Member, ...]:

@@ -18,6 +18,7 @@ from ...observed.host.findings import CheckResult, Grade
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...values.fix import Fix, by_hand, run, steps
+from ...values.quantities import grouped
 from .facts import Facts
 from .names import explain_by_address, explain_by_name
 from .network_probe import Probe
@@ -87,10 +88,9 @@ def blocked_findings(
     yield from dict.fromkeys(filter(None, explanations.values()))
     unexplained = [trial for trial, explanation in explanations.items() if not explanation]
     fixes = _opening_fixes(cluster, facts, [trial.conn for trial in unexplained])
-    groups: dict[tuple[str, int, str, str], list[Connection]] = {}
-    for trial in unexplained:
-        key = (trial.conn.target, trial.conn.port, trial.outcome, trial.reason)
-        groups.setdefault(key, []).append(trial.conn)
+    groups = grouped(
+        ((each.conn.target, each.conn.port, each.outcome, each.reason), each.conn) for each in unexplained
+    )
     for (target, port, outcome, error), conns in groups.items():
         sources = [cluster.node(conn.source) for conn in conns]
         who = ", ".join(f"{node.name} ({node.bind_address})" for node in sources)
@@ -223,10 +223,7 @@ def _untested_findings(
 
 def _warnings(probe: Probe, outcome: str, text: str) -> Iterator[CheckResult]:
     """Give one warning for each source node, naming all its connections with this outcome."""
-    trials_by_source: dict[str, list[Trial]] = {}
-    for trial in probe.trials:
-        if trial.outcome == outcome:
-            trials_by_source.setdefault(trial.conn.source, []).append(trial)
+    trials_by_source = grouped((each.conn.source, each) for each in probe.trials if each.outcome == outcome)
     for source, trials in trials_by_source.items():
         targets = ", ".join(f"{trial.conn.target}:{trial.conn.port}" for trial in trials)
         yield CheckResult(source, CHECK, Grade.WARN, f"to {targets}: {text}")

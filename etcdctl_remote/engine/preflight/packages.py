@@ -15,6 +15,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...plan.step import Plan
 from ...remote.fleet import Fleet
 from ...remote.host import Command
+from ...values.quantities import grouped
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9+._:-]{0,99}")
 """Valid package names. The name becomes part of a command that we suggest."""
@@ -103,10 +104,7 @@ def package_warnings(cluster: ClusterSpec, fleet: Fleet, names: Collection[str] 
     answers, _ = fleet.ask(
         hosts, lambda host: read_packages(cluster, host.run(command).text.splitlines()), about
     )
-    hosts_by_package: dict[Package, list[str]] = {}
-    for name, packages in answers.items():
-        for package in packages:
-            hosts_by_package.setdefault(package, []).append(name)
+    hosts_by_package = grouped((package, name) for name, packages in answers.items() for package in packages)
     return [
         f"{', '.join(host_names)}: {package}. {package.fix}"
         for package, host_names in hosts_by_package.items()

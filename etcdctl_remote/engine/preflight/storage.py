@@ -20,7 +20,7 @@ from ...observed.host.findings import CheckResult, Grade
 from ...observed.host.foreign import LEAVE_UNTOUCHED
 from ...observed.state import Data
 from ...values.fix import by_hand, on_host, run, see, steps, when
-from ...values.quantities import size
+from ...values.quantities import grouped, size
 from .checked_host import GIB, MIB, CheckedHost
 from .facts import DataDirOverride, Facts, FileSystem
 from .facts_command import sandbox_paths, writable_paths
@@ -170,9 +170,7 @@ def sandbox_findings(host: CheckedHost) -> Iterator[CheckResult]:
     This check is only our model of systemd. So for a running member it only warns: the deploy later tries the new unit
     on a temporary etcd. That one keeps its data in memory and would not notice a hidden data directory, which always fails.
     """
-    from_dropins: dict[str, list[str]] = {}
-    for option, value in host.facts.dropins:
-        from_dropins.setdefault(option, []).append(value)
+    from_dropins = grouped(host.facts.dropins)
     options = {
         key: (*host.cluster.service.get(key, ()), *from_dropins.get(key, ())) for key in sandbox.OPTIONS
     }

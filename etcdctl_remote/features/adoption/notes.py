@@ -11,6 +11,7 @@ from ...engine.rollout.desired_state import DesiredState
 from ...pki.generation import Generation
 from ...pki.shared_secrets import USER
 from ...values.dangers import Circumstance, Danger
+from ...values.quantities import grouped
 from .read_hosts import RunningMembers
 from .running_etcd import RunningEtcd
 
@@ -52,10 +53,7 @@ def dangers(running: RunningMembers) -> tuple[Danger, ...]:
 
 def _by_hosts(lines_by_host: Mapping[str, Iterable[str]]) -> Iterator[str]:
     """Yield each sentence once, with its hosts in front: "a, b: sentence"."""
-    hosts: dict[str, list[str]] = {}
-    for name in sorted(lines_by_host):
-        for line in lines_by_host[name]:
-            hosts.setdefault(line, []).append(name)
+    hosts = grouped((line, name) for name in sorted(lines_by_host) for line in lines_by_host[name])
     return (f"{', '.join(names)}: {line}" for line, names in hosts.items())
 
 

@@ -34,6 +34,7 @@ from ...remote.host import Command, Host
 from ...remote.runners import Unit
 from ...values import untrusted
 from ...values.codes import Coded
+from ...values.quantities import grouped
 from ...values.secret import Login
 from .certificate_files import IMPORT_ADVICE, CertificateFiles, read_certificate_files
 
@@ -274,9 +275,8 @@ def _unit_properties(text: str) -> dict[str, list[str]]:
 
     Raises ValueError unless the unit's own command is etcd. Stopping a unit such as supervisord's would stop others too.
     """
-    properties: dict[str, list[str]] = {}
-    for name, _, value in (line.partition("=") for line in text.split("\n")):
-        properties.setdefault(name, []).append(untrusted.clean(value))
+    pairs = map(untrusted.name_and_value, text.split("\n"))
+    properties = grouped((name, untrusted.clean(value)) for name, value in pairs)
     transient = "".join(properties.get("FragmentPath", ())).startswith("/run/")
     if transient or "etcd" not in "".join(properties.get("ExecStart", ())):
         raise ValueError(_NO_UNIT)

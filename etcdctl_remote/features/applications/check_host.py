@@ -13,7 +13,7 @@ from ...remote.host import Host
 from ...remote.sudo_log import read_recording
 from ...values.finding import Clue, Finding, Layer
 from ...values.fix import Fix
-from ...values.quantities import join_words
+from ...values.quantities import grouped, join_words
 from .application import ApplicationResult, check_application
 from .endpoints import ApplicationHost
 from .members import MemberDemands
@@ -100,9 +100,7 @@ def _application_findings(host: str, result: ApplicationResult) -> Iterator[Find
 
 def _findings(host: str, faults: Iterable[tuple[Url | None, Finding]], *, fails: bool) -> Iterator[Finding]:
     """Say each problem once, with all its endpoints and fixes."""
-    by_problem: dict[str, list[tuple[Url | None, Finding]]] = {}
-    for url, fault in faults:
-        by_problem.setdefault(fault.problem, []).append((url, fault))
+    by_problem = grouped((fault.problem, (url, fault)) for url, fault in faults)
     for group in by_problem.values():
         _, first = group[0]
         # Of equal steps the last stays, so that a closing step follows the commands for all endpoints.

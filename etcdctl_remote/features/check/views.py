@@ -11,7 +11,7 @@ from ...console.terminal.style import Paint
 from ...observed.connectivity.tls_rules import name_cas, quote_subject
 from ...observed.host.findings import CheckResult, Grade, document
 from ...values.finding import Layer
-from ...values.quantities import join_words
+from ...values.quantities import grouped, join_words
 from ..applications.check_host import HostReport
 from ..applications.client_port import Api
 from ..applications.members import MemberDemands
@@ -40,9 +40,7 @@ class NeedsText:
 
 def _by_member(members: Sequence[MemberDemands], describe: Callable[[MemberDemands], str]) -> str:
     """Describe the members in one text. They are named only if their descriptions differ."""
-    nodes_by_text: dict[str, list[str]] = {}
-    for member in members:
-        nodes_by_text.setdefault(describe(member), []).append(member.node)
+    nodes_by_text = grouped((describe(member), member.node) for member in members)
     if len(nodes_by_text) == 1:
         return next(iter(nodes_by_text))  # the only description
     return ". ".join(f"On {join_words(names)}: {text}" for text, names in nodes_by_text.items())

@@ -17,6 +17,7 @@ from ...observed.host.unit_state import UnitConfig
 from ...observed.state import ClusterState, clock
 from ...plan.requests.choice import member_api
 from ...remote.host import Host
+from ...values.quantities import grouped
 from .comparison import Comparison
 from .stall import prepare_hash
 
@@ -50,9 +51,7 @@ def group_by_hashes(session: Session, state: ClusterState, comparison: Compariso
         obstacles |= not_asked
         if not_asked or not failed or clock() > deadline:  # too slow, complete, or out of time
             break
-    groups: dict[Hash, list[str]] = {}
-    for name in sorted(hashes):
-        groups.setdefault(hashes[name], []).append(name)
+    groups = grouped((hashes[name], name) for name in sorted(hashes))
     return replace(
         comparison,
         groups=tuple(sorted(map(tuple, groups.values()), key=len, reverse=True)),

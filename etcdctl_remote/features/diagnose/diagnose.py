@@ -24,6 +24,7 @@ from ...observed.member import metrics
 from ...observed.state import ClusterState, HostState
 from ...remote.host import Command, Host
 from ...values import untrusted
+from ...values.quantities import grouped
 from ..status import log_events
 from ..status.log_events import Log
 from ..status.stop_signals import find_told_to_stop, read_recent_logs
@@ -171,11 +172,8 @@ def _member(observed: HostState, host: Samples, measured: Samples, log: Log, wal
 
 def _grouped_gaps(evidence: Evidence, down: tuple[str, ...]) -> list[str]:
     """List each gap in the evidence once, with the nodes that have it. The nodes that are `down` are left out."""
-    nodes_by_gap: dict[str, list[str]] = {}
-    for member in evidence.members:
-        if member.node not in down:
-            for gap in _gaps(evidence, member):
-                nodes_by_gap.setdefault(gap, []).append(member.node)
+    running = (member for member in evidence.members if member.node not in down)
+    nodes_by_gap = grouped((gap, member.node) for member in running for gap in _gaps(evidence, member))
     return [f"{' '.join(nodes)}: {gap}" for gap, nodes in nodes_by_gap.items()]
 
 

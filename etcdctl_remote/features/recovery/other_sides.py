@@ -22,7 +22,7 @@ from ...observed.diagnosis.split import describe_split
 from ...observed.state import ClusterState
 from ...plan.steps.snapshot import fetch_file
 from ...values import untrusted
-from ...values.quantities import pluralize
+from ...values.quantities import grouped, pluralize
 from ..backups.save import back_up_stopped_member
 from ..backups.stored.manifest import name_of
 from ..backups.stored.seal import SUFFIX as SEALED
@@ -174,9 +174,7 @@ class OtherKeys:
     @property
     def prefixes(self) -> list[bytes]:
         """One prefix for each first byte, as long as possible: `/app/a`, `/app/b` and `x1` give `/app/` and `x1`."""
-        by_first_byte: dict[int, list[bytes]] = {}
-        for key in (*self.missing, *self.different):
-            by_first_byte.setdefault(key[0], []).append(key)
+        by_first_byte = grouped((key[0], key) for key in (*self.missing, *self.different))
         return sorted(commonprefix(keys) or b"" for keys in by_first_byte.values())  # noqa: RUF071 (keys, not paths)
 
 

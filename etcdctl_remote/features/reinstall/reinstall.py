@@ -31,7 +31,7 @@ from ...errors import Problem, Refused, mark_unchanged
 from ...plan.step import Plan
 from ...values.codes import Coded
 from ...values.dangers import Danger, Purpose
-from ...values.quantities import join_words
+from ...values.quantities import grouped, join_words
 from ..deploy import deploy
 from ..deploy.other_units import OtherEtcd, find_others
 from . import clearing, obstacles
@@ -92,9 +92,7 @@ def _refuse(session: Session, node_reasons: Iterable[tuple[str, str]]) -> None:
 
 
 def _refusal(session: Session, node_reasons: Iterable[tuple[str, str]]) -> Refused | None:
-    reasons: dict[str, list[str]] = {}
-    for node, reason in node_reasons:
-        reasons.setdefault(node, []).append(reason)
+    reasons = grouped(node_reasons)
     if not reasons:
         return None
     return Refused(

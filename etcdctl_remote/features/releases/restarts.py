@@ -19,6 +19,7 @@ from ...plan import conditions
 from ...plan.permit import limit_risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import RestartEtcd
+from ...values.quantities import grouped
 from . import version_conditions
 from .put_back import fallback, put_back
 from .release_change import (
@@ -140,10 +141,8 @@ def _releases(cluster: ClusterSpec, state: ClusterState) -> dict[str, tuple[Vers
 
 def _by_release(versions: Mapping[str, Version], unreachable: Collection[str]) -> str:
     """Say which member has which release, the oldest first."""
-    parts = []
-    for version in sorted(set(versions.values())):
-        names = sorted(name for name in versions if versions[name] == version)
-        parts.append(f"etcd {version} on {' '.join(names)}")
+    by_version = grouped(sorted((version, name) for name, version in versions.items()))
+    parts = (f"etcd {version} on {' '.join(names)}" for version, names in by_version.items())
     return ", ".join([*parts, *(f"{name} is unreachable" for name in sorted(unreachable))])
 
 

@@ -20,6 +20,7 @@ from ...observed.member.member_state import Endpoint
 from ...remote.host import Command, Host
 from ...values.codes import Coded
 from ...values.finding import Finding
+from ...values.quantities import grouped
 from ..backups.baselines import local_baselines, revision_fall_in
 from ..backups.newer_records import read_records
 
@@ -123,9 +124,7 @@ def _with_fault(endpoint: EndpointHealth, faults: Mapping[str, Finding]) -> Endp
 
 def _describe_clusters(statuses: Mapping[str, Endpoint]) -> str:
     """Say which member is in which cluster; "" if all are in the same one."""
-    members: dict[int, list[str]] = {}
-    for name, status in statuses.items():
-        members.setdefault(status.cluster_id, []).append(name)
+    members = grouped((status.cluster_id, name) for name, status in statuses.items())
     listing = "; ".join(f"{id:x}: {', '.join(sorted(names))}" for id, names in sorted(members.items()))
     return f"the members are in different clusters ({listing})" if len(members) > 1 else ""
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import pairwise
@@ -16,7 +16,7 @@ from ...observed.state import ClusterState
 from ...values import untrusted
 from ...values.finding import Finding, Layer
 from ...values.fix import NO_FIX, Fix, run, see, steps
-from ...values.quantities import pluralize, seconds
+from ...values.quantities import grouped, pluralize, seconds
 from .log_events import EventKind, Log, LogEvent
 from .stop_signals import TASK_DELAY, last_task
 
@@ -146,9 +146,8 @@ def _quote(text: str) -> str:
 
 def group_by_client(all_rejections: Iterable[Rejection]) -> list[RejectedClient]:
     """Group by client and reason, the most frequent first. A single rejection is dropped: it may be somebody's test."""
-    groups: dict[tuple[str, str], list[Rejection]] = defaultdict(list)
-    for rejection in sorted(all_rejections, key=lambda rejection: rejection.at):
-        groups[rejection.address or rejection.who, rejection.reason].append(rejection)
+    oldest_first = sorted(all_rejections, key=lambda rejection: rejection.at)
+    groups = grouped(((each.address or each.who, each.reason), each) for each in oldest_first)
     clients = (RejectedClient(tuple(group)) for group in groups.values())
     return sorted((client for client in clients if client.count > 1), key=lambda client: -client.count)
 

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from ...values.finding import ANY_MEMBER_FAULT, ANY_NODE, Finding, Layer, Trait
+from ...values.quantities import grouped
 
 ABOUT_DATA = ("data-lost", "disk-unmounted", "wrong-data", "cloned-host", "first-identity")
 """The codes that say that a member must not start with the data that it has."""
@@ -70,10 +71,7 @@ def _first_of_each_topic(findings: Iterable[Finding]) -> Iterator[Finding]:
         shown |= topics
 
 
-def _merged(findings: Iterable[Finding]) -> Iterable[Finding]:
+def _merged(findings: Iterable[Finding]) -> Iterator[Finding]:
     """Make one finding of those that say the same about several nodes."""
-    by_words: dict[str, Finding] = {}
-    for finding in findings:
-        first = by_words.setdefault(finding.sentence, finding)
-        by_words[finding.sentence] = replace(first, nodes=tuple(dict.fromkeys(first.nodes + finding.nodes)))
-    return by_words.values()
+    for same in grouped((finding.sentence, finding) for finding in findings).values():
+        yield replace(same[0], nodes=tuple(dict.fromkeys(node for each in same for node in each.nodes)))

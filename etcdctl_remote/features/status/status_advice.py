@@ -28,7 +28,7 @@ from ...observed.member.alarms import NOSPACE, active_alarms
 from ...observed.state import ClusterState, quorum
 from ...values.finding import Finding, Layer, anywhere, consequences
 from ...values.fix import NO_FIX, by_hand, run, steps, when
-from ...values.quantities import size
+from ...values.quantities import grouped, size
 from .selection import EXPLAINED_OUTAGE
 
 MAX_LAG = 1000
@@ -214,9 +214,7 @@ def _auth_denials(cluster: ClusterSpec, state: ClusterState) -> Iterator[Finding
 
 
 def _mixed_versions(cluster: ClusterSpec, state: ClusterState) -> Iterator[Finding]:
-    nodes_by_version: dict[str, list[str]] = {}
-    for node, endpoint in sorted(state.endpoints.items()):
-        nodes_by_version.setdefault(endpoint.version, []).append(node)
+    nodes_by_version = grouped((endpoint.version, node) for node, endpoint in sorted(state.endpoints.items()))
     if len(nodes_by_version) > 1:
         versions = sorted(nodes_by_version, key=version_key)
         listing = ", ".join(f"{version} on {' '.join(nodes_by_version[version])}" for version in versions)

@@ -13,6 +13,7 @@ from ... import scripts
 from ...remote.fleet import HOSTS, Fleet
 from ...remote.host import Command, Host
 from ...values import untrusted
+from ...values.quantities import grouped
 from .connections import DIAL_SECONDS, Connection, Trial
 
 TTL = 30
@@ -35,9 +36,7 @@ def dial(
 
     The connections stay open as long as `stack`. Hosts without bash give no results.
     """
-    by_source: dict[str, list[Connection]] = {}
-    for conn in conns:
-        by_source.setdefault(conn.source, []).append(conn)
+    by_source = grouped((conn.source, conn) for conn in conns)
 
     def dial_from(host: Host) -> dict[Connection, str]:
         outgoing = by_source[host.name]

@@ -15,6 +15,7 @@ from ... import scripts
 from ...remote.fleet import Fleet
 from ...remote.host import Command
 from ...values.fix import NO_FIX, Fix, by_hand, on_host, steps
+from ...values.quantities import grouped
 
 Side = Literal["INPUT", "OUTPUT"]
 
@@ -115,9 +116,7 @@ def opening_commands(source: HostRules, target: HostRules, port: int) -> Iterato
 
 def opening_fixes(connections: Iterable[tuple[HostRules, HostRules, int]]) -> dict[str, Fix]:
     """Say how each host whose rules may block these connections opens them. Each is a source, a target and a port."""
-    commands: dict[str, list[str]] = {}
-    for node, command in dict.fromkeys(pair for each in connections for pair in opening_commands(*each)):
-        commands.setdefault(node, []).append(command)
+    commands = grouped(dict.fromkeys(pair for each in connections for pair in opening_commands(*each)))
     return {node: steps(on_host(node, "; ".join(own)), SAVE_RULES_ADVICE) for node, own in commands.items()}
 
 

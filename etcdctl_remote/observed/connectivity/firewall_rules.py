@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from ...values.finding import Finding
 from ...values.fix import Fix
-from ...values.quantities import join_words
+from ...values.quantities import grouped, join_words
 from .attempt import Reach
 from .firewall import HostRules, Rules, advise_without_rule, opening_fixes
 from .path_rules import Hop
@@ -16,10 +16,7 @@ from .setup import Port
 
 def firewall_causes(blocked: Sequence[Hop], side: Port) -> Iterator[Finding]:
     """Yield a cause for each host whose rules may block these connections. If no rule does, blame the target."""
-    hops: dict[str, list[Hop]] = {}
-    for hop in blocked:
-        for node in _opening_fixes([hop]) or [hop.target.node]:
-            hops.setdefault(node, []).append(hop)
+    hops = grouped((node, hop) for hop in blocked for node in _opening_fixes([hop]) or [hop.target.node])
     fixes = _opening_fixes(blocked)
     for node, node_hops in sorted(hops.items()):
         if not (fix := fixes.get(node)):
@@ -47,9 +44,7 @@ def _target_end(hop: Hop) -> HostRules:
 
 
 def _describe(hops: Sequence[Hop]) -> str:
-    sources: dict[tuple[int, str], list[str]] = {}
-    for hop in hops:
-        sources.setdefault((hop.url.port, hop.target.node), []).append(hop.source.node)
+    sources = grouped(((hop.url.port, hop.target.node), hop.source.node) for hop in hops)
     ways = (
         f"port {port} of {target} cannot be reached from {join_words(nodes)}"
         for (port, target), nodes in sources.items()

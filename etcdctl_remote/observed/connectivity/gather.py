@@ -16,6 +16,7 @@ from ...local.background import start_in_background
 from ...pki.authority import Credential
 from ...remote.fleet import HOSTS, Fleet
 from ...remote.host import Host
+from ...values.quantities import grouped
 from ...values.secret import Secret
 from ..certificates.pem_files import (
     CertificateFile,
@@ -171,12 +172,10 @@ def _ask_own_port(host: Host, member: MemberFacts) -> tuple[Member, ...]:
 
 
 def _try_all(fleet: Fleet, evidence: ConnectionEvidence, paths: Sequence[Path]) -> tuple[Attempt, ...]:
-    url_hosts_by_source: dict[str, set[str]] = {}
-    for path in paths:
-        url_hosts_by_source.setdefault(path.source, set()).add(path.url.host)
+    url_hosts_by_source = grouped((path.source, path.url.host) for path in paths)
     looking_up = {
         source: start_in_background(
-            routes.ask, fleet.hosts[source], evidence.members[source].setup.reader, sorted(hosts)
+            routes.ask, fleet.hosts[source], evidence.members[source].setup.reader, sorted(set(hosts))
         )
         for source, hosts in url_hosts_by_source.items()
     }

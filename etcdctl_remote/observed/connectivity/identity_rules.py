@@ -9,7 +9,7 @@ from ...desired.host import identity
 from ...values.basis import Basis
 from ...values.finding import Finding
 from ...values.fix import Fix, run, steps, when
-from ...values.quantities import join_words
+from ...values.quantities import grouped, join_words
 from ..diagnosis.first_identity import FirstIdentity
 from ..diagnosis.remedies import wording_on
 from ..member.member_state import Member
@@ -44,11 +44,8 @@ def _about_data(member: MemberFacts, finding: Finding) -> Finding:
 
 def other_clusters(evidence: ConnectionEvidence) -> Iterator[Finding]:
     """Find the members whose first start created another cluster, and that have never started in this one."""
-    clusters: dict[int, list[MemberFacts]] = {}
-    for member in (*evidence.members.values(), *evidence.outsiders):
-        if member.observed.ids_in_log:
-            cluster_id, _ = member.observed.ids_in_log
-            clusters.setdefault(cluster_id, []).append(member)
+    members = (*evidence.members.values(), *evidence.outsiders)
+    clusters = grouped((each.observed.ids_in_log[0], each) for each in members if each.observed.ids_in_log)
     # The inventory's cluster is the largest group among the hosts that are not known to be outsiders.
     ours = max(
         clusters.values(), key=lambda group: (group[0].node in evidence.members, len(group)), default=[]
@@ -129,10 +126,8 @@ def _advise_rejoin(member: MemberFacts, ours: Sequence[MemberFacts]) -> Fix:
 
 def advise_after_correction(evidence: ConnectionEvidence) -> Fix:
     """Advise how members that never served can drop a wrong member list. Members with the same command share a step."""
-    groups: dict[Fix, list[MemberFacts]] = {}
-    for member in evidence.members.values():
-        if member.has_data:
-            groups.setdefault(_advise_moving(member, hosts=""), []).append(member)
+    with_data = (member for member in evidence.members.values() if member.has_data)
+    groups = grouped((_advise_moving(member, hosts=""), member) for member in with_data)
     moves = steps(
         *(_advise_moving(group[0], join_words(each.node for each in group)) for group in groups.values())
     )

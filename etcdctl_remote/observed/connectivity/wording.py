@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from ...values.basis import UNCONFIRMED, Basis
 from ...values.finding import Finding, Layer, Trait
 from ...values.fix import Fix, by_hand
-from ...values.quantities import join_words, pluralize
+from ...values.quantities import grouped, join_words, pluralize
 from ..diagnosis.remedies import OURS, Wording
 from .attempt import Reach
 from .cause import DATA_DIR
@@ -33,22 +33,16 @@ class Connectivity:
 
     def findings(self, causes: Iterable[Finding]) -> Iterator[Finding]:
         """Describe each of these causes once, with all its nodes and its whole fix."""
-        groups: dict[tuple[str, str, Fix], list[Finding]] = {}
-        for cause in causes:
-            groups.setdefault((cause.code, cause.topic, cause.fix), []).append(cause)
-        first_closed = next(
-            (group for group in groups.values() if group[0].code == "client-port-closed"), None
-        )
-        for group in groups.values():
+        groups = grouped(((cause.code, cause.topic, cause.fix), cause) for cause in causes).values()
+        first_closed = next((group for group in groups if group[0].code == "client-port-closed"), None)
+        for group in groups:
             if group is first_closed:  # one summary comes before the findings about closed client ports
                 yield replace(_closed_ports(self.evidence), layer=group[0].layer)
             yield self._merged(group)
 
     def by_node(self, causes: Iterable[Finding]) -> dict[str, str]:
         """Describe these causes, grouped by node."""
-        sentences: dict[str, list[str]] = {}
-        for cause in causes:
-            sentences.setdefault(cause.node, []).append(replace(self._merged([cause]), label="").sentence)
+        sentences = grouped((each.node, replace(self._merged([each]), label="").sentence) for each in causes)
         return {node: "; ".join(sentences[node]) for node in sorted(sentences)}
 
     def _merged(self, group: Sequence[Finding]) -> Finding:
@@ -109,10 +103,8 @@ def _count_working(evidence: ConnectionEvidence, side: Port) -> str:
 
 def _describe_untested(evidence: ConnectionEvidence) -> Iterator[str]:
     yield from (f"{node}, because {why}" for node, why in evidence.untested.items())
-    reasons: dict[str, list[str]] = {}
-    for attempt in evidence.attempts:
-        if attempt.reply.outcome is Reach.UNTRIED:
-            reasons.setdefault(attempt.reply.detail, []).append(str(attempt.path.url))
+    untried = (attempt for attempt in evidence.attempts if attempt.reply.outcome is Reach.UNTRIED)
+    reasons = grouped((attempt.reply.detail, attempt.path.url) for attempt in untried)
     yield from (f"{join_words(urls)}, because {why}" for why, urls in reasons.items())
     anonymous_paths = (attempt.path for attempt in evidence.attempts if attempt.anonymous)
     if keyless := [path.source for path in anonymous_paths if path.side is Port.PEER]:

@@ -16,7 +16,7 @@ from dataclasses import replace
 from ...desired.inventory.model import ClusterSpec, Version
 from ...values.finding import Finding
 from ...values.fix import run
-from ...values.quantities import join_words, pluralize
+from ...values.quantities import grouped, join_words, pluralize
 from ..member.matching import member_of
 from ..member.member_state import Member
 from ..state import ClusterState, HostState
@@ -113,11 +113,8 @@ def _describe_difference(state: ClusterState) -> tuple[str, ...]:
 
 
 def _nodes_by_list(state: ClusterState) -> dict[str, list[str]]:
-    nodes: dict[str, list[str]] = {}
-    for name, host in sorted(state.serving.items()):
-        if host.members:
-            nodes.setdefault(", ".join(sorted(map(_describe_member, host.members))), []).append(name)
-    return nodes
+    lists = ((name, host.members) for name, host in sorted(state.serving.items()) if host.members)
+    return grouped((", ".join(sorted(map(_describe_member, members))), name) for name, members in lists)
 
 
 def _describe_member(member: Member) -> str:

@@ -12,6 +12,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...values import untrusted
+from ...values.quantities import grouped
 from ..state import HostState
 
 TICKS = 100
@@ -22,10 +23,7 @@ _SHUTDOWN_TARGET = re.compile(r"\b((?:soft-)?reboot|halt|poweroff|kexec|shutdown
 
 def with_activity(host: HostState, lines: Iterable[str]) -> HostState:
     """Add the `KEY=value` lines that `scripts/lib/host_activity.sh` prints. What cannot be read is unknown."""
-    facts: dict[str, list[str]] = {}
-    for line in lines:
-        key, _, value = line.partition("=")
-        facts.setdefault(key, []).append(value)
+    facts = grouped(map(untrusted.name_and_value, lines))
     release = re.match(r"[0-9]{1,4}", _first(facts, "Version"))  # systemd's major version
     return replace(
         host,

@@ -12,6 +12,7 @@ from ....observed.diagnosis.data_loss import data_paths
 from ....observed.diagnosis.other_clusters import describe_cloned_host
 from ....observed.state import ClusterState, Data
 from ....values.codes import with_code_of
+from ....values.quantities import grouped
 from .. import lost_certificates
 from ..desired_state import DesiredState
 from ..restore_state import read_note, refuse_unfinished
@@ -128,12 +129,8 @@ def _refuse_failing(
     message: str, checks: Iterable[Check], desired: DesiredState, state: ClusterState
 ) -> None:
     """Run all checks, and refuse with each host's reasons. For a cloned host, say only that it is a clone."""
-    reasons: dict[str, list[str]] = {}
-    for check in checks:
-        for host, reason in check(desired, state).items():
-            if reason:
-                reasons.setdefault(host, []).append(reason)
-    if reasons:
+    answers = (answer for check in checks for answer in check(desired, state).items())
+    if reasons := grouped((host, reason) for host, reason in answers if reason):
         hosts: dict[str, str] = {}
         for host, lines in sorted(reasons.items()):
             clone = describe_cloned_host(state, host)

@@ -17,6 +17,7 @@ from ....observed.state import ClusterState, HostState
 from ....plan.step import ignore_progress
 from ....plan.steps.trial_start import PKI, TrialStart
 from ....remote.host import Host
+from ....values.quantities import grouped
 from ....values.secret import Secret
 from ...session.session import Session
 from ..desired_state import DesiredState
@@ -76,9 +77,7 @@ def refuse_unstartable(
     places = {name: name if name in able_hosts else able_hosts[0] for name in names if able_hosts}
     if places and session.ui.skips("whether etcd starts with the new unit and settings"):
         return
-    trials: dict[str, list[TrialStart]] = {}
-    for step in trial_starts(desired, state, tuple(places), places):
-        trials.setdefault(step.host, []).append(step)
+    trials = grouped((step.host, step) for step in trial_starts(desired, state, tuple(places), places))
 
     def run_trials(host: Host) -> None:
         for step in trials[host.name]:

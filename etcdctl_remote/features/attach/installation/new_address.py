@@ -23,6 +23,7 @@ from ....remote.runners import KUBEADM_ETCD, Runner, StaticPod, Unit
 from ....values.basis import Basis
 from ....values.finding import Finding, Layer, Trait, anywhere, consequences
 from ....values.fix import Fix, by_hand, on_host, run, see, steps, when
+from ....values.quantities import grouped
 from .connections import AttachedConnections
 from .member_update import update_command
 
@@ -136,9 +137,7 @@ def _client_url(etcd: FoundEtcd, addresses: Collection[str]) -> str:
 
 def _fault_in_settings(host: Host, etcd: FoundEtcd, old: str) -> Finding:
     files = _files_of_settings(host, etcd)
-    by_file: dict[str, list[str]] = {}
-    for flag in etcd.addresses.settings_with(old):
-        by_file.setdefault(files.get(flag, ""), []).append(flag)
+    by_file = grouped((files.get(flag, ""), flag) for flag in etcd.addresses.settings_with(old))
     places = "; ".join(f"{', '.join(flags)} in {file or etcd.runner}" for file, flags in by_file.items())
     command = _replace_command(etcd, old, by_file)
     correction = on_host(host.name, command) if command else f"correct {places}, and restart etcd"

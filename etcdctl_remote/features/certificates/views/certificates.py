@@ -27,6 +27,7 @@ from ....observed.certificates.report_model import (
     Validity,
 )
 from ....values.fix import Fix, by_hand, run
+from ....values.quantities import grouped
 
 FINGERPRINT_DIGITS = 8  # in the table; the document has all of them
 _NO_NODE = "-"  # the `Row.node` of a CA in the certificate store
@@ -125,10 +126,7 @@ def _ok_text(row: Row) -> str:
 
 
 def _group_rows(rows: Iterable[Row], key: Callable[[Row], object]) -> list[list[Row]]:
-    groups: dict[object, list[Row]] = {}
-    for row in rows:
-        groups.setdefault(key(row), []).append(row)
-    return list(groups.values())
+    return list(grouped((key(row), row) for row in rows).values())
 
 
 def _cells(row: Row, ok_text: str) -> tuple[Cell | str, ...]:
@@ -165,10 +163,8 @@ def _describe_faults(row: Row) -> str:
 def _fixes(rows: Iterable[Row]) -> Iterable[Cell]:
     """List each fix once, with the certificates it concerns; the most serious first."""
     faults = [(fault, row) for row in rows for fault in row.faults if fault.fix]
-    rows_by_fix: dict[Fix, list[Row]] = {}
-    for fault, row in sorted(faults, key=lambda pair: -SEVERITY[pair[0].code]):
-        rows_by_fix.setdefault(fault.fix, []).append(row)
-    for fix, fixed_rows in rows_by_fix.items():
+    worst_first = sorted(faults, key=lambda pair: -SEVERITY[pair[0].code])
+    for fix, fixed_rows in grouped((fault.fix, row) for fault, row in worst_first).items():
         yield Cell(f"→ {_names(fixed_rows)}: {fix}", "yellow")
 
 

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from ....plan.step import Note, Plan
 from ....values import untrusted
 from ....values.dangers import Circumstance, Danger
+from ....values.quantities import grouped
 from . import places
 from .live import LiveObjects
 from .naming import Naming, by_kind
@@ -198,9 +199,7 @@ def _unknown_encryption(writes: Objects, live: LiveObjects, *, foreign: bool) ->
 
     If the values may be `foreign`, a key's name proves nothing: kubespray calls every cluster's key `key`.
     """
-    by_resource = defaultdict(list)
-    for obj in writes.values():
-        by_resource[obj.place.root, obj.place.resource].append(obj)
+    by_resource = grouped(((obj.place.root, obj.place.resource), obj) for obj in writes.values())
     by_encryption_key = defaultdict(list)
     for objects in by_resource.values():
         unused = _unused_keys(objects, live)

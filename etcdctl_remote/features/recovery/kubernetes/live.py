@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
 from ....observed.data.keys import KeyValue, Selection
+from ....values.quantities import grouped
 from .objects import KubeObject, Objects, read_object
 from .places import ROOTS, KubePlace, place_of
 
@@ -23,9 +23,7 @@ class LiveObjects:
 
     def get(self, keys: Iterable[bytes]) -> Objects:
         needed = set(keys)
-        by_folder = defaultdict(list)
-        for place in filter(None, map(place_of, sorted(needed))):
-            by_folder[place.folder].append(place.key)
+        by_folder = grouped((place.folder, place.key) for place in map(place_of, sorted(needed)) if place)
         folders = tuple(folder for folder, group in by_folder.items() if len(group) > SINGLE_KEYS)
         singles = tuple(key for group in by_folder.values() if len(group) <= SINGLE_KEYS for key in group)
         selection = Selection(prefixes=folders, keys=singles)

@@ -5,13 +5,13 @@ A pair such as `(5, "uid")` is a field's protobuf number (k8s.io's `generated.pr
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from hashlib import sha256
 from typing import NamedTuple
 
 from ....observed.data.keys import KeyValue
+from ....values.quantities import grouped
 from . import places
 from .places import KubePlace, place_of
 from .stored_value import Fields, decode, encryption_key
@@ -81,9 +81,7 @@ Objects = Mapping[bytes, KubeObject]
 
 class OwnerIndex:
     def __init__(self, objects: Iterable[KubeObject]) -> None:
-        self._by_name: dict[tuple[bytes, bytes], list[KubeObject]] = defaultdict(list)
-        for each in objects:
-            self._by_name[each.place.namespace, each.place.name].append(each)
+        self._by_name = grouped(((each.place.namespace, each.place.name), each) for each in objects)
 
     def owners_of(self, dependent: KubeObject) -> list[KubeObject]:
         return [match for owner in dependent.owners for match in self.find(dependent, owner)]

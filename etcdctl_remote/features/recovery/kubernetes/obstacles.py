@@ -5,12 +5,11 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from ....values import untrusted
-from ....values.quantities import join_words
+from ....values.quantities import grouped, join_words
 from . import places
 from .live import LiveObjects
 from .naming import Naming, by_kind, join_limited
@@ -56,10 +55,8 @@ def taken_addresses(writes: Objects, live: LiveObjects, naming: Naming) -> Itera
 
 def missing_definitions(writes: Objects, live: LiveObjects) -> Iterator[KubeObstacle]:
     """Find the custom resources that no API server could show. A single one in an unknown version makes listing fail."""
-    by_definition = defaultdict(list)
-    for obj in writes.values():
-        if key := obj.place.definition_key:
-            by_definition[key, obj.version].append(obj)
+    custom = (obj for obj in writes.values() if obj.place.definition_key)
+    by_definition = grouped(((obj.place.definition_key, obj.version), obj) for obj in custom)
     definitions = after_writes(writes, live, (key for key, _ in by_definition))
     for (key, version), objects in sorted(by_definition.items()):
         name = f"the CustomResourceDefinition {untrusted.key(key.rpartition(b'/')[2])}"
@@ -77,13 +74,10 @@ def orphans(writes: Objects, former: Objects, live: LiveObjects) -> Objects:
     staying = (obj for obj in writes.values() if not obj.deleting)
     index = OwnerIndex((*staying, *_live_owners(writes, former, live)))
     owners = {key: {owner.key for owner in index.owners_of(obj)} for key, obj in writes.items() if obj.owners}
-    dependents = defaultdict(list)
-    for key, owner_keys in owners.items():
-        for owner_key in owner_keys:
-            dependents[owner_key].append(key)
+    dependents = grouped((owner_key, key) for key, owner_keys in owners.items() for owner_key in owner_keys)
     orphan_keys = [key for key, owner_keys in owners.items() if not owner_keys]  # no owner is left
     for orphan in orphan_keys:  # the list grows during the loop: an orphan's dependents may be orphans too
-        for key in dependents[orphan]:
+        for key in dependents.get(orphan, ()):
             owners[key].remove(orphan)
             if not owners[key]:
                 orphan_keys.append(key)

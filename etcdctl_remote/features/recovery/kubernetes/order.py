@@ -23,6 +23,7 @@ from typing import NamedTuple
 
 from ....observed.data.keys import Keys, KeyValue
 from ....plan.steps.keys import Batch, WriteKeys, fits
+from ....values.quantities import grouped
 from . import places
 from .objects import KubeObject, Objects, OwnerIndex
 
@@ -120,17 +121,15 @@ class _Waiting:
             key: {needed for needed in _prerequisites(obj, self._index) if needed in objects}
             for key, obj in objects.items()
         }
-        self._followers = defaultdict(list)
-        for obj in sorted(objects.values(), key=_precedence):
-            for key in self.missing[obj.key]:
-                self._followers[key].append(obj)
+        in_order = sorted(objects.values(), key=_precedence)
+        self._followers = grouped((key, obj) for obj in in_order for key in self.missing[obj.key])
 
     def turn(self, obj: KubeObject) -> _Turn:
         return _Turn(self._first_wave[obj.key], phase_of(obj))
 
     def released_by(self, written: KubeObject, wave: int) -> Iterator[KubeObject]:
         """Note that an object comes in this wave, and list those that have waited for nothing else."""
-        for follower in self._followers[written.key]:
+        for follower in self._followers.get(written.key, ()):
             needs_pause = bool(written.owners) and written in self._index.owners_of(follower)
             earliest_wave = wave + 1 if needs_pause else wave
             self._first_wave[follower.key] = max(self._first_wave[follower.key], earliest_wave)

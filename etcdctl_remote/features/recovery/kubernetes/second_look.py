@@ -10,7 +10,6 @@ current ReplicaSet; one that controllers remove routinely, such as a Pod; and a 
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 
@@ -20,7 +19,7 @@ from ....errors import Failed
 from ....observed.data.keys import Keys
 from ....plan.step import Note, Plan, Stage
 from ....plan.steps.keys import SkipReason, WriteKeys, WriteResults
-from ....values.quantities import pluralize
+from ....values.quantities import grouped, pluralize
 from . import controllers, obstacles, order, places
 from .live import LiveObjects
 from .naming import Naming
@@ -133,9 +132,8 @@ class SecondLook:
         return present.uid == written.uid
 
     def _failure(self, lost: Objects, alive: Objects, total: int) -> Failed:
-        by_fate = defaultdict(list)
-        for key, obj in lost.items():
-            by_fate[_fate(self.results.skipped.get(key), is_alive=key in alive)].append(obj)
+        skipped = self.results.skipped
+        by_fate = grouped((_fate(skipped.get(key), is_alive=key in alive), obj) for key, obj in lost.items())
         names = "; ".join(f"{fate}: {self.naming.listed(group)}" for fate, group in sorted(by_fate.items()))
         return Failed(
             f"{len(lost)} of {pluralize(total, 'object')} did not stay. These were {names}",

@@ -11,7 +11,7 @@ from ....observed.connectivity.setup import MemberSetup
 from ....observed.diagnosis.start_obstacles import fails_to_start
 from ....observed.state import Data
 from ....values.finding import Clue
-from ....values.quantities import join_words
+from ....values.quantities import grouped, join_words
 from . import unit_options
 from .gather import HostEvidence, NamedPath
 from .unit_options import UnitOption
@@ -105,9 +105,7 @@ def _all_messages(member: HostEvidence) -> str:
 
 def restricting_option(member: HostEvidence, path: str) -> UnitOption | None:
     """Find the option of the unit that hides a path from etcd, or makes it read-only."""
-    values: dict[str, list[str]] = {}
-    for option in member.options:
-        values.setdefault(option.name, []).append(option.value)
+    values = grouped((option.name, option.value) for option in member.options)
     name = sandbox.hiding_option(path, values)
     if "read-only file system" in " ".join(member.log.etcd):
         name = name or sandbox.protecting_option(path, values)

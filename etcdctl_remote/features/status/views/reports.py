@@ -14,7 +14,7 @@ from ....console.terminal.tables import GAP, Cell, Table
 from ....observed.data.quota import NEARLY_FULL_SHARE
 from ....observed.health import StatusRow
 from ....observed.host.findings import CheckResult, Grade, worst_last
-from ....values.quantities import age, join_words, pluralize, size
+from ....values.quantities import age, grouped, join_words, pluralize, size
 from ..report import Status
 from .findings import blocks_of, findings_document
 from .health import error_fields
@@ -274,13 +274,10 @@ def findings_grid(findings: Iterable[CheckResult]) -> Table:
 
 def _details(by_grade: Iterable[CheckResult]) -> list[Cell]:
     """Show each different warning or failure once, with the hosts that have it."""
-    hosts_by_finding: dict[tuple[Grade, str, str, tuple[str, ...]], list[str]] = {}
-    for finding in by_grade:
-        if finding.result is not Grade.PASS:
-            key = (finding.result, finding.check, finding.message, finding.lines)
-            hosts_by_finding.setdefault(key, []).append(finding.node)
+    faults = (finding for finding in by_grade if finding.result is not Grade.PASS)
+    by_words = grouped(((each.result, each.check, each.message, each.lines), each.node) for each in faults)
     details = []
-    for (result, check, message, lines), hosts in hosts_by_finding.items():
+    for (result, check, message, lines), hosts in by_words.items():
         details.append(Cell(f"{result}: {check} on {' '.join(hosts)}: {message}", _GRADE_STYLES[result]))
         details.extend(map(Cell, lines))
     return details
