@@ -253,9 +253,13 @@ class Observer:
         running = self.running(node)
         return running.endpoint(running.node(node).bind_address)
 
-    def metrics_listener(self, node: str) -> MetricsListener:
+    def client_listener(self, node: str) -> tuple[str, int]:
+        """Return the address and the port at which a node's own host asks its member."""
         running = self.running(node)
-        return MetricsListener(running.node(node).bind_address, running.ports.client)
+        return running.node(node).bind_address, running.ports.client
+
+    def metrics_listener(self, node: str) -> MetricsListener:
+        return MetricsListener(*self.client_listener(node))
 
     def tls_context(self, node: str, speaks: str) -> SSLContext | None:
         """Return the TLS context for asking a node's member; None for http. An attached cluster has its own."""
@@ -279,8 +283,7 @@ class Observer:
             return state
         if not (connections and (leader := state.leader)):
             return without_zombies(state, in_raft=())
-        running = self.running(leader)
-        place = self.fleet.hosts[leader], running.node(leader).bind_address, running.ports.client
+        place = self.fleet.hosts[leader], *self.client_listener(leader)
         return without_zombies(state, connections.ids_in_raft(*place))
 
     def _test_links(self, context_of: PeerContext, state: ClusterState) -> ClusterState:
@@ -342,14 +345,9 @@ class Observer:
     def _ask_again(self, host_state: HostState) -> HostState | None:
         """Ask one member again; None if its host must be read again. If its metrics are late, keep the old links."""
         connections = self.contact.connections
-        running = self.running(host_state.node)
         if connections is None:
             return None
-        place = (
-            self.fleet.hosts[host_state.node],
-            running.node(host_state.node).bind_address,
-            running.ports.client,
-        )
+        place = self.fleet.hosts[host_state.node], *self.client_listener(host_state.node)
         answers = start_in_background(connections.ask, *place)
         if not host_state.health.ok:
             answer = result_within(SECONDS, answers)

@@ -215,7 +215,7 @@ def _list_connected(session: Session, observed: ClientState) -> list[str]:
         member = members[host.name]
         port = ports_of(member, session.cluster.ports).client
         addresses = read_client_addresses(host, port, member.unit.pid)
-        node_address = session.observer.running(host.name).node(host.name).bind_address
+        node_address, _ = session.observer.client_listener(host.name)
         return {
             node_address if ipaddress.ip_address(address).is_loopback else address for address in addresses
         }

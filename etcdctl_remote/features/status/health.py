@@ -159,9 +159,7 @@ def _ask(session: Session, host: Host) -> HealthAnswer:
 
 def _ask_directly(session: Session, host: Host) -> HealthAnswer:
     """Run a read and get the member's status through etcd's API, on a host without our etcdctl."""
-    running = session.observer.running(host.name)
-    address = running.node(host.name).bind_address
-    port = running.ports.client
+    address, port = session.observer.client_listener(host.name)
     connections = session.contact.connections or answers.MemberConnections(session.observer.tls_context)
     endpoint = session.cluster.client_url(session.cluster.node(host.name))
     read = EndpointHealth(host.name, endpoint, healthy=False, asked_at=session.observer.asked_url(host.name))

@@ -87,5 +87,4 @@ def _answers_directly(session: Session, host: Host) -> bool:
     connections = session.contact.connections
     if connections is None:
         return False
-    running = session.observer.running(host.name)
-    return connections.passes_through_log(host, running.node(host.name).bind_address, running.ports.client)
+    return connections.passes_through_log(host, *session.observer.client_listener(host.name))

@@ -105,9 +105,8 @@ class NodeReader:
         metrics_client = Gateway(tunnel, context, listener.address, ANSWER_SECONDS)
         counters = None
         connections = self._session.contact.connections or answers.MemberConnections(observer.tls_context)
-        spec = observer.running(self._name)
-        address = spec.node(self._name).bind_address
-        with closing(connections.connect(host, address, spec.ports.client, ANSWER_SECONDS)) as member:
+        address, port = observer.client_listener(self._name)
+        with closing(connections.connect(host, address, port, ANSWER_SECONDS)) as member:
             while not self._stop.is_set():
                 # Half a period of slack, or a round that wakes a moment early would skip the metrics.
                 if counters is None or time.monotonic() - counters.at >= METRICS_PERIOD - PERIOD / 2:
