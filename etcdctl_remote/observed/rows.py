@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..values.codes import Coded
@@ -12,7 +13,7 @@ from .diagnosis.remedies import runner_on
 from .health import Role, StatusRow
 from .member.auth import denial
 from .member.matching import member_at_url, member_of, peer_url
-from .member.member_state import NO_LEADER, Member
+from .member.member_state import NO_LEADER, Endpoint, Member
 from .state import ClusterState, HostState
 
 
@@ -73,31 +74,21 @@ def _row(
     cert_days: int | None,
 ) -> StatusRow:
     host = state.hosts.get(node.name)
-    endpoint = host.endpoint if host else None
     member = member_of(cluster, state, node)
     role = _role(host, member, has_member_list=bool(state.members))
     if outside_code(state, node.name):
         role = "outside"
     url = member.client_urls[0] if member and member.client_urls else None
-    if endpoint is None:
-        marker = host.marker if host else None
-        marked_id = marker.member_id if marker else None
+    row = StatusRow(node.name, id=None, role=role, cert_days=cert_days, endpoint=url)
+    if not (host and (endpoint := host.endpoint)):
+        marked_id = host.marker.member_id if host and host.marker else None
         id = member.id if member else marked_id
         error = _why_no_status(node.name, state)
-        return StatusRow(
-            node.name,
-            id,
-            role,
-            alarms=alarms.get(id or 0, ()),
-            cert_days=cert_days,
-            error=error,
-            denied=bool(host and host.denied),
-            endpoint=url,
-        )
-    return StatusRow(
-        node=node.name,
+        denied = bool(host and host.denied)
+        return replace(row, id=id, alarms=alarms.get(id or 0, ()), error=error, denied=denied)
+    return replace(
+        row,
         id=endpoint.member_id,
-        role=role,
         version=endpoint.version,
         db_size=endpoint.db_size,
         db_in_use=endpoint.db_in_use,
@@ -105,10 +96,8 @@ def _row(
         raft_index=endpoint.raft_index,
         applied_lag=max(0, state.commit_index - endpoint.raft_applied),
         alarms=alarms.get(endpoint.member_id, ()),
-        cert_days=cert_days,
-        error=_complaint(host),
-        quota=running_quota(node, host) if host else None,
-        endpoint=url,
+        error=_complaint(host, endpoint),
+        quota=running_quota(node, host),
     )
 
 
@@ -127,11 +116,9 @@ def _role(host: HostState | None, member: Member | None, *, has_member_list: boo
     return "voter" if member or endpoint else "unknown"
 
 
-def _complaint(host: HostState | None) -> str:
+def _complaint(host: HostState, endpoint: Endpoint) -> str:
     """Return the errors that a member reports about itself, except alarms, which have their own column."""
-    if host is None or host.endpoint is None:
-        return ""
-    errors = [*host.endpoint.complaints]
+    errors = [*endpoint.complaints]
     if host.members is None and host.members_error:
         errors.append(denial(host.node, host) if host.denied else host.members_error)
     return Coded("etcd-error", "; ".join(errors)) if errors else ""
