@@ -138,7 +138,7 @@ def may(
     with open_session(choose_inventory(inventory), policy, ui=user_interface(screen(output))) as session:
         answer = operation(session, act, node)
     screen(output).result(verdict_table(answer), verdict_document(answer))
-    if not answer.yes_is_enough:  # refused, or allowed only at a risk to the quorum
+    if answer.word != "yes":  # refused, or allowed only at a risk to the quorum
         raise Exit(code=4)
 
 

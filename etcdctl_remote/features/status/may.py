@@ -40,9 +40,11 @@ class GateAnswer:
     verdict: Verdict
 
     @property
-    def yes_is_enough(self) -> bool:
-        """Whether a plain yes is enough: no refusal, and no risk that requires the cluster's name."""
-        return not self.verdict.refusals and not self.verdict.severe
+    def word(self) -> str:
+        """`yes`, `no`, or `confirm` if a risk requires the cluster's name."""
+        if self.verdict.refusals:
+            return "no"
+        return "confirm" if self.verdict.severe else "yes"
 
 
 def refuse_bad_arguments(path: Path, act: str, nodes: Sequence[str]) -> None:

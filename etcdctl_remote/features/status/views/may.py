@@ -53,16 +53,10 @@ def verdict_document(gate: GateAnswer) -> dict[str, Any]:
         }
         for member in gate.members
     ]
-    if gate.verdict.refusals:
-        answer = "no"
-    elif gate.verdict.severe:
-        answer = "confirm"
-    else:
-        answer = "yes"
     return {
         "act": str(gate.act),
         "nodes": list(gate.nodes),
-        "answer": answer,
+        "answer": gate.word,
         "refusals": list(gate.verdict.refusals),
         "refusal_codes": [line.code for line in gate.verdict.refusals],
         "risks": [risk.value for risk in gate.verdict.risks],

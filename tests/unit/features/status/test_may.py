@@ -71,7 +71,7 @@ def test_an_election_is_waited_for(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     electing = replace(state, hosts={name: leaderless(host) for name, host in state.hosts.items()})
     session = session_that_observes(desired, electing, state)
     answer = may(session, "restart", ["n1"])
-    assert not answer.yes_is_enough
+    assert answer.word == "no"
     assert "only 1 of 3 voters would be available" in answer.verdict.refusals[0]
 
 
