@@ -26,6 +26,7 @@ from ...engine.rollout.rolling import plan_rolling
 from ...engine.rollout.traces import linked_releases
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
+from ...observed.diagnosis.mixed_versions import downgrade_target
 from ...observed.state import ClusterState
 from ...plan import conditions
 from ...plan.permit import risks
@@ -126,10 +127,7 @@ def _preparation(change: ReleaseChange, target: Version, state: ClusterState) ->
     """
     preparation = release_change.plan_preparation(change, state)
     running = release_change.require_running_releases(change.cluster, state)
-    if (
-        min(running.values()).minor_version == target.minor_version
-        and version_conditions.no_downgrade(state) is None  # None: no downgrade is in progress
-    ):
+    if min(running.values()).minor_version == target.minor_version and not downgrade_target(state):
         return preparation
     newer_nodes = [name for name, version in running.items() if version.minor_version != target.minor_version]
     node, etcdctl = release_change.require_newest_etcdctl(change.cluster, state)

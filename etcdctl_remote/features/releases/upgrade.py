@@ -33,6 +33,7 @@ from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
 from ...errors import Failed, Refused
 from ...observed.data.v2_store import leaving_v2
+from ...observed.diagnosis.mixed_versions import downgrade_target
 from ...observed.state import ClusterState
 from ...plan.permit import risks
 from ...plan.step import Plan, Stage
@@ -256,7 +257,7 @@ def _preparation(change: ReleaseChange, state: ClusterState, usage: V2Usage | No
         preparation = release_change.plan_preparation(change, state, has_v2=bool(usage))
     else:
         preparation = Plan("no member restarts")
-    if version_conditions.no_downgrade(state) is None:  # the gate is open: no downgrade is in progress
+    if not downgrade_target(state):
         return preparation
     lowest = min(release_change.require_running_releases(change.cluster, state).values())
     cancel = Stage(

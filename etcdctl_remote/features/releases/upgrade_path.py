@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 
 from ...desired.etcd import versions
 from ...desired.inventory.model import Version
+from ...engine.rollout.checks.release import command_to_change
 from ...errors import Refused, UsageError
 
 FLOORS: dict[str, tuple[str, str]] = {
@@ -59,7 +60,7 @@ def find_upgrade_path(
     if target < highest and not (back and same_minor):
         raise Refused.unchanged(
             f"{_members_on(running, highest)}, and {target} is older",
-            f"run `downgrade --to {target if same_minor else target.minor_version}`",
+            f"run {command_to_change(highest, target)}",
         )
     if back and target > highest:
         raise Refused(
@@ -96,8 +97,6 @@ def _required_patch(lowest: Version, highest: Version, target: Version) -> tuple
     """Return the patch to run first if the oldest member is below its floor and must change its minor version; else ()."""
     if lowest.minor_version == target.minor_version or not _is_below_floor(lowest):
         return ()
-    if highest.minor_version != lowest.minor_version:  # `_refuse_too_far_apart` refuses this mix
-        return ()
     return (max(versions.newest(lowest.minor_version), highest),)
 
 
@@ -132,8 +131,8 @@ def _refuse_too_far_apart(running: Mapping[str, Version], lowest: Version, highe
             f"undo the manual version change by hand, so that no member is newer than {newest_allowed}",
             by_node,
         )
-    floor, why = FLOORS.get(lowest.minor_version, ("0.0.0", ""))
-    if distance == 1 and lowest < Version.parse(floor):
+    if distance == 1 and _is_below_floor(lowest):
+        floor, why = FLOORS[lowest.minor_version]
         raise Refused.unchanged(
             f"an upgrade to {highest.minor_version} was started too early: a member runs {lowest} and must run {floor} "
             "first",
@@ -161,8 +160,13 @@ def check_downgrade(running: Mapping[str, Version], target: Version) -> bool:
             f"run `downgrade --to {minors[minors.index(highest.minor_version) - 1]}` first",
         )
     has_begun = lowest.minor_version == target.minor_version  # some member is already downgraded
-    if distance == 1 and not has_begun:
-        _refuse_3_4(target)
+    if distance == 1 and not has_begun and target.minor_version == "3.4":
+        raise Refused.unchanged(
+            "a downgrade from 3.5 to 3.4 is not supported, because etcdctl cannot start one",
+            "stay on 3.5, or follow etcd's manual procedure, which needs 3.4.32 or newer with "
+            "--next-cluster-version-compatible. Disable etcd's authentication before you do: 3.5 logs it in another "
+            f"format ({MANUAL_DOWNGRADE_GUIDE})",
+        )
     # A target below the floor is allowed only if a member already runs it.
     if distance == 1 and _is_below_floor(target) and target not in running.values():
         raise Refused.unchanged(
@@ -178,16 +182,6 @@ def downgrade_patch(running: Mapping[str, Version], newest: Version) -> Version:
         (version for version in running.values() if version.minor_version == newest.minor_version),
         default=newest,
     )
-
-
-def _refuse_3_4(target: Version) -> None:
-    if target.minor_version == "3.4":
-        raise Refused.unchanged(
-            "a downgrade from 3.5 to 3.4 is not supported, because etcdctl cannot start one",
-            "stay on 3.5, or follow etcd's manual procedure, which needs 3.4.32 or newer with "
-            "--next-cluster-version-compatible. Disable etcd's authentication before you do: 3.5 logs it in another "
-            f"format ({MANUAL_DOWNGRADE_GUIDE})",
-        )
 
 
 def _members_on(running: Mapping[str, Version], version: Version) -> str:

@@ -11,7 +11,7 @@ from functools import partial
 
 from ...engine.session.session import Session
 from ...errors import Refused
-from ...observed.data.v2_store import V2Api, V2Files, V2Key, read_files, serves_v2
+from ...observed.data.v2_store import V2Api, V2Files, V2Key, is_v2_on, read_files, serves_v2
 from ...observed.state import ClusterState
 from ...values import untrusted
 from ...values.codes import Coded
@@ -72,8 +72,8 @@ def find_usage(session: Session, state: ClusterState, into: V2KeysFile) -> V2Usa
         return V2Usage(api, into, enabled=True, keys=_read_unused_keys(api))
     files = read_v2_files(session, state.hosts)
     keys = {key.key: key for member in files for key in member.keys}
-    on_in_inventory = any(node.settings.get("enable-v2") == "true" for node in session.cluster.nodes)
-    if keys or on_in_inventory or any(member.has_logged_requests or member.accounts for member in files):
+    has_traces = keys or any(member.has_logged_requests or member.accounts for member in files)
+    if has_traces or is_v2_on(session.cluster, state.hosts.values()):
         return V2Usage(api, into, enabled=False, keys=tuple(keys.values()))
     return None
 

@@ -10,7 +10,7 @@ from ...desired.etcd.advisories import Hit
 from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec, Version
 from ...engine.releases.distribution import Offer, ask_for_offer
-from ...engine.rollout.checks.release import release_of, unreleased_advice, version_of
+from ...engine.rollout.checks.release import command_to_change, release_of, unreleased_advice, version_of
 from ...engine.rollout.checks.safety import refuse_unreachable
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable
 from ...engine.session.session import Session
@@ -193,12 +193,11 @@ def _next_bug_free(low: Version, high: Version) -> Version | None:
 
 def _command_for(running: dict[str, Version], target: Version) -> str:
     """Name the command that leads to the target, and its intermediate versions."""
-    command = f"`upgrade --to {target}`"
     if not running:
         return f"set `version` to {target} in the inventory (no member runs)"
+    command = command_to_change(max(running.values()), target)
     if target < max(running.values()):
-        same_minor = target.minor_version == max(running.values()).minor_version
-        return f"`downgrade --to {target if same_minor else target.minor_version}`"
+        return command
     try:
         stops = upgrade_path.find_upgrade_path(running, target)
     except Refused as refusal:

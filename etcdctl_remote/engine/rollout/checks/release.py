@@ -29,7 +29,7 @@ def other_release(desired: DesiredState, state: ClusterState) -> dict[str, str]:
     def advise(version: Version) -> str:
         if len(versions_in_use) > 1:
             return f"members run {' and '.join(map(str, versions_in_use))}; {advise_one_version(versions_in_use, target)}"
-        return f"set version {version} in the inventory, then run {_command_to_change(version, target)}"
+        return f"set version {version} in the inventory, then run {command_to_change(version, target)}"
 
     return {
         name: f"runs etcd {version}, but the inventory asks for {target}: {advise(version)}"
@@ -143,7 +143,7 @@ def unreleased_advice(link: str, release: str) -> str:
     )
 
 
-def _command_to_change(running: Version, target: Version) -> str:
+def command_to_change(running: Version, target: Version) -> str:
     """Return the command that leads from one release to another."""
     if target < running:
         return f"`downgrade --to {target if target.minor_version == running.minor_version else target.minor_version}`"
