@@ -105,9 +105,7 @@ def _node_versions(cluster: ClusterSpec, state: ClusterState, offers: dict[str, 
 def _offers(session: Session, state: ClusterState) -> dict[str, Offer]:
     """Ask each host which etcd its present package lists offer."""
     version = str(session.cluster.version)
-    hosts = {name: session.fleet.hosts[name] for name in state.hosts}
-    offers, _ = session.fleet.ask(
-        hosts,
+    offers, _ = session.fleet.among(state.hosts).ask_all(
         lambda host: ask_for_offer(host, state.hosts[host.name].builds.get(version, "")),
         "look for etcd packages",
     )

@@ -10,7 +10,7 @@ from typing import BinaryIO
 from ... import scripts
 from ...desired.layout import Layout
 from ...engine.session.session import Session
-from ...errors import Refused, UsageError, none_reached, set_host
+from ...errors import Refused, UsageError, set_host
 from ...observed.member.etcdctl import argv
 from ...remote import units
 from ...remote.host import Command
@@ -159,7 +159,5 @@ def choose(session: Session, node: str) -> str:
         )
     if node in session.unreachable:
         raise set_host(node, session.unreachable[node])
-    reachable = [name for name in names if name in session.fleet.hosts]
-    if not reachable:
-        raise none_reached(session.unreachable)
-    return node or reachable[0]
+    session.require_a_host()
+    return node or next(name for name in names if name in session.fleet.hosts)

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 
 from ... import scripts
 from ...observed.diagnosis import journal_lines
+from ...observed.member.etcdctl import milliseconds
 from ...observed.member.log_entry import LogEntry
 from ...observed.member.log_secrets import without_secrets
 from ...remote.host import Command, Host
@@ -21,8 +22,6 @@ SECONDS = 5
 LINES = 5000
 """How many lines are read of a log that is not in the journal, and so is filtered on this computer."""
 _LINE = re.compile(r"([0-9]{1,10}\.[0-9]{6}) \S+ (\S+?)\[[0-9]+\]: (.*)")  # TIME HOST PROGRAM[PID]: MESSAGE
-_DURATION = re.compile(r"([0-9]{1,12}(?:\.[0-9]{1,9})?)(h|ms|m|s|µs|ns)")
-_UNITS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "µs": 1e-6, "ns": 1e-9}
 _PACKAGE = re.compile(r"\A(embed|etcdserver|rafthttp|wal): ")
 """The Go package's name before a message. etcd leaves it out when it writes to the journal itself."""
 _RAFT = re.compile(r"raft[0-9/]{10} [0-9:]{8} INFO: (.*)")
@@ -131,7 +130,7 @@ class LogEvent:
     def seconds(self) -> float:
         """How long the slow work took."""
         took = self.get("took") or self.get("exceeded-duration") or self.get("time spent")
-        return sum(float(count) * _UNITS[unit] for count, unit in _DURATION.findall(took))
+        return (milliseconds(took) or 0) / 1000
 
 
 @dataclass(frozen=True)

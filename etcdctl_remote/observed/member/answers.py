@@ -259,10 +259,7 @@ class Pool(Generic[C]):
             connection.close()
 
     def _request_over(self, member: Hashable, connection: C, request: Callable[[C], T]) -> T:
-        try:
+        with close_on_failure(connection):
             answer = request(connection)
-        except BaseException:
-            connection.close()
-            raise
         self.keep(member, connection)
         return answer
