@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from ...desired.inventory.model import ClientSpec, ClusterSpec
@@ -60,14 +60,11 @@ def observe(session: Session, logins: Collection[Login]) -> ClientState:
     """Observe the cluster, the clients' directories and etcd's accounts, and test which of these logins etcd accepts."""
     state = observe_stable(session)
     uses_auth = session.cluster.auth is not None or state.denied or tokens.auth_seen_enabled(session)
+    observed = ClientState(state, *observe_directories(session))
     try:
-        return ClientState(
-            state,
-            *observe_directories(session),
-            admin.find_root_access(session, state, logins) if uses_auth else None,
-        )
+        return replace(observed, admin=admin.find_root_access(session, state, logins) if uses_auth else None)
     except NoRootAccess as problem:
-        return ClientState(state, *observe_directories(session), denied=problem)
+        return replace(observed, denied=problem)
 
 
 def observe_directories(session: Session) -> tuple[dict[Place, Delivered], dict[Place, Finding]]:

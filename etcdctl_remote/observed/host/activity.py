@@ -94,13 +94,11 @@ def _scheduled_shutdown(lines: Sequence[str]) -> list[str]:
 def _holders(facts: Mapping[str, Sequence[str]]) -> list[str]:
     """Name each process that has a package manager's lock, once."""
     locks: dict[str, list[str]] = {}
-    for line in facts.get("lock", ()):  # PATH|PID|NAME of a lock of dpkg or rpm
-        path, process, name = (*line.split("|", 2), "", "")[:3]
-        locks.setdefault(_process(process, name), []).append(path)
-    for line in facts.get("pid", ()):  # the same for a PID file, whose PID another program may have by now
-        path, process, name = (*line.split("|", 2), "", "")[:3]
-        if re.match(r"dnf|yum|microdnf", name):
-            locks.setdefault(_process(process, name), []).append(path)
+    for kind in ("lock", "pid"):  # a lock of dpkg or rpm; a PID file, whose PID may be another's by now
+        for line in facts.get(kind, ()):
+            path, process, name = (*line.split("|", 2), "", "")[:3]  # PATH|PID|NAME
+            if kind == "lock" or re.match(r"dnf|yum|microdnf", name):
+                locks.setdefault(_process(process, name), []).append(path)
     return [f"{holder} holds {' and '.join(dict.fromkeys(paths))}" for holder, paths in locks.items()]
 
 

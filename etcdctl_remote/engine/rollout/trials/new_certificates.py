@@ -90,16 +90,11 @@ def _node_faults(desired: DesiredState, name: str, host: HostState) -> Iterator[
 def _leaf_faults(leaf: Leaf, credential: Credential, clock: datetime) -> Iterator[str]:
     if not key_matches(leaf.certificate, credential.key_pem):
         yield "the key does not match the certificate"
+    on_host = f"the host's clock shows {clock:%Y-%m-%d %H:%M:%S}"
     if clock < leaf.not_before:
-        yield (
-            f"not valid before {leaf.not_before:%Y-%m-%d %H:%M:%S} UTC, but the host's clock shows "
-            f"{clock:%Y-%m-%d %H:%M:%S}"
-        )
+        yield f"not valid before {leaf.not_before:%Y-%m-%d %H:%M:%S} UTC, but {on_host}"
     if clock >= leaf.not_after:
-        yield (
-            f"not valid after {leaf.not_after:%Y-%m-%d %H:%M:%S} UTC, but the host's clock shows "
-            f"{clock:%Y-%m-%d %H:%M:%S}"
-        )
+        yield f"not valid after {leaf.not_after:%Y-%m-%d %H:%M:%S} UTC, but {on_host}"
 
 
 def _clock(host: HostState) -> datetime:

@@ -54,11 +54,10 @@ class LogLine:
 
     def text(self, paint: Paint = plain, colour: str = "", name_width: int = 0) -> str:
         """Render `2026-11-21T05:12:33.123456Z n1 | message`; more lines are indented below."""
-        when = datetime.fromtimestamp(self.at / 1e6, UTC).isoformat(timespec="microseconds")
-        head = f"{when.removesuffix('+00:00')}Z {paint(self.node.ljust(name_width), colour)} | "
-        uncoloured_head = f"{when.removesuffix('+00:00')}Z {self.node.ljust(name_width)} "
-        below = " " * len(uncoloured_head) + "| "
-        return head + f"\n{below}".join(clean(self.message).splitlines())
+        when = f"{datetime.fromtimestamp(self.at / 1e6, UTC):%Y-%m-%dT%H:%M:%S.%fZ}"
+        name = self.node.ljust(name_width)
+        below = " " * len(f"{when} {name} ") + "| "
+        return f"{when} {paint(name, colour)} | " + f"\n{below}".join(clean(self.message).splitlines())
 
 
 _Item = LogLine | str

@@ -135,16 +135,13 @@ class Timeline:
 
         A leader that loses its quorum steps down within two election timeouts. So a member with a leader shows a quorum.
         """
-        following = {
-            reading.status.member_id
-            for reading in readings.values()
-            if reading.status and reading.status.leader
-        }
+        statuses = [reading.status for reading in readings.values() if reading.status]
+        following = {status.member_id for status in statuses if status.leader}
         voters = sum(not member.learner for member in self._listed) or len(readings)
         unseen = sum(not (reading.status or reading.down) for reading in readings.values())
         # Unknown (None) if the members that we cannot see could be a quorum.
         has_quorum = None if not following and unseen >= quorum(voters) else bool(following)
-        cluster_ids = {reading.status.cluster_id for reading in readings.values() if reading.status}
+        cluster_ids = {status.cluster_id for status in statuses}
         all_follow = {member.id for member in self._listed} == following and len(following) == len(readings)
         return cluster_state(has_quorum, alarms, all_healthy=all_follow and len(cluster_ids) == 1)
 
