@@ -28,7 +28,7 @@ def refuse_wrong_clock(state: ClusterState, why: str = CERTIFICATES) -> None:
 
 def disagreeing_clocks(state: ClusterState) -> Mapping[str, timedelta]:
     """Return the offsets of the nodes whose clocks disagree with this computer's, if they are a majority."""
-    offsets = {name: offset for name, offset in _clock_offsets(state.hosts).items() if abs(offset) > BACKDATE}
+    offsets = {name: offset for name, offset in clock_offsets(state.hosts).items() if abs(offset) > BACKDATE}
     return offsets if 2 * len(offsets) > len(state.hosts) else {}
 
 
@@ -38,7 +38,7 @@ def refuse_undated(generation: Generation, hosts: Mapping[str, HostState]) -> No
     A certificate that has expired by this clock too is no sign of a wrong clock: the task may have renewed only others.
     """
     now = datetime.now(UTC)
-    ahead = _clock_offsets(hosts)
+    ahead = clock_offsets(hosts)
     offsets = {}
     for (node, _), leaf in generation.leaves.items():
         if node not in ahead:
@@ -63,7 +63,7 @@ def _clock_refusal(offsets: Mapping[str, timedelta], why: str) -> Refused:
     )
 
 
-def _clock_offsets(hosts: Mapping[str, HostState]) -> Mapping[str, timedelta]:
+def clock_offsets(hosts: Mapping[str, HostState]) -> Mapping[str, timedelta]:
     """Return how far each node's clock is ahead of this computer's, for nodes that reported their time."""
     return {
         name: timedelta(seconds=host.clock - host.asked_at)  # `asked_at` is our time at that moment

@@ -16,14 +16,14 @@ from ....observed.connectivity.wire import request_port
 from ....observed.diagnosis.new_address import lost_address
 from ....observed.member.member_state import Served
 from ....observed.member.ports import as_running
-from ....observed.state import ClusterState, HostState
+from ....observed.state import ClusterState
 from ....pki import chain
 from ....pki.authority import Credential
 from ....pki.generation import Generation
 from ....pki.inspect import Leaf, key_matches, lacking_names
 from ....pki.profiles import Kind, node_profiles
 from ....remote.host import Host
-from ...session.laptop_clock import refuse_wrong_clock
+from ...session.laptop_clock import clock_offsets, refuse_wrong_clock
 from ...session.session import Session
 from ..desired_state import DesiredState
 
@@ -59,7 +59,8 @@ def refuse_invalid_leaves(
     hosts = {name: host for name, host in state.hosts.items() if nodes is None or name in nodes}
     if hosts:
         refuse_wrong_clock(state)
-    _refuse_faults({name: list(_node_faults(desired, name, host)) for name, host in hosts.items()})
+    ahead = clock_offsets(hosts)
+    _refuse_faults({name: list(_node_faults(desired, name, ahead.get(name, timedelta()))) for name in hosts})
 
 
 def _refuse_faults(faults: Mapping[str, list[str]]) -> None:
@@ -72,10 +73,10 @@ def _refuse_faults(faults: Mapping[str, list[str]]) -> None:
         )
 
 
-def _node_faults(desired: DesiredState, name: str, host: HostState) -> Iterator[str]:
-    """List what is wrong with a node's certificates, in themselves or by its clock."""
+def _node_faults(desired: DesiredState, name: str, ahead: timedelta) -> Iterator[str]:
+    """List what is wrong with a node's certificates, in themselves or by its clock, which is `ahead` of ours."""
     profiles = node_profiles(desired.cluster, desired.cluster.node(name))
-    clock = _clock(host)
+    clock = datetime.now(UTC) + ahead
     for kind in Kind:
         leaf = desired.generation.leaf(name, kind)
         credential = desired.generation.credential(name, kind)
@@ -95,12 +96,6 @@ def _leaf_faults(leaf: Leaf, credential: Credential, clock: datetime) -> Iterato
         yield f"not valid before {leaf.not_before:%Y-%m-%d %H:%M:%S} UTC, but {on_host}"
     if clock >= leaf.not_after:
         yield f"not valid after {leaf.not_after:%Y-%m-%d %H:%M:%S} UTC, but {on_host}"
-
-
-def _clock(host: HostState) -> datetime:
-    """Return the time on the node's clock, or on this computer's if the node's is unknown."""
-    ahead = host.clock - host.asked_at if host.clock and host.asked_at else 0.0
-    return datetime.now(UTC) + timedelta(seconds=ahead)
 
 
 def _try_certificates(
