@@ -8,11 +8,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
+from typing import cast
 
 from .. import scripts
 from ..errors import CommandFailed, TimedOut
 from ..local.debug_log import HERE, LoggedWork, log_work
-from .host import Command, Result
+from .host import Command, Host, Result
 
 
 @dataclass(frozen=True)
@@ -74,3 +75,8 @@ def _log_script(command: Command) -> Iterator[LoggedWork]:
             yield outcome
         except subprocess.TimeoutExpired:
             raise TimedOut(f"{HERE}: {command.about}: not finished after {command.timeout:g} s") from None
+
+
+def beside_inventory(name: str, inventory: Path) -> Host:
+    """Return this computer as a host for a plan's steps. Commands run in the inventory's folder."""
+    return cast(Host, ThisComputer(name, inventory.absolute().parent))

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
-from typing import NoReturn, cast
+from typing import NoReturn
 
 from ...engine.rollout.restore_state import read_restore_note_at_login
 from ...engine.session.progress import LAPTOP
@@ -24,8 +24,7 @@ from ...observed.clients.accounts import Accounts
 from ...observed.state import ClusterState
 from ...pki.clients.delivery import Holder, holders
 from ...plan.step import Note, Plan
-from ...remote.host import Host
-from ...remote.this_computer import ThisComputer
+from ...remote.this_computer import beside_inventory
 from ...values.dangers import Circumstance, Danger
 from ...values.finding import Finding
 from ..auth.admin import Admin
@@ -166,7 +165,7 @@ def _deliver_files(
 ) -> dict[Place, Finding]:
     """Run each client's stages until one fails; return the failures."""
     fleet, _ = session.client_hosts()
-    this_computer = cast(Host, ThisComputer(LAPTOP, desired.cluster.source.absolute().parent))
+    this_computer = beside_inventory(LAPTOP, desired.cluster.source)
     failed: dict[Place, Finding] = {}
     for client in desired.cluster.clients:
         stages = {place: stage for place, stage in deliveries.stages.items() if place.client == client.name}

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import replace
 from pathlib import Path
-from typing import cast
 
 from ...desired.inventory.model import ClientSpec
 from ...engine.confirmation import confirm_and_execute
@@ -16,8 +15,7 @@ from ...engine.session.consent import Consent
 from ...engine.session.progress import LAPTOP
 from ...engine.session.session import ConfirmedSession, Session
 from ...plan.step import Plan, Stage, Step
-from ...remote.host import Host
-from ...remote.this_computer import ThisComputer
+from ...remote.this_computer import beside_inventory
 from .files import LOADED
 from .state import observe_directories
 from .steps import RemoveClientFiles, RemoveFolder
@@ -28,7 +26,7 @@ def uninstall(session: Session, consent: Consent, names: Collection[str]) -> Pla
 
     def remove_files(confirmed: ConfirmedSession) -> None:
         fleet, _ = session.client_hosts()
-        this_computer = cast(Host, ThisComputer(LAPTOP, session.cluster.source.absolute().parent))
+        this_computer = beside_inventory(LAPTOP, session.cluster.source)
         replace(confirmed, fleet=replace(fleet, hosts={**fleet.hosts, LAPTOP: this_computer})).execute(
             removal
         )

@@ -7,15 +7,13 @@ out. The `Recorder` shares the store before the first step of any confirmed plan
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import cast
 
 from ...desired.inventory.summary import recipient_key
 from ...engine.change import ChangeRun, Part
 from ...engine.session.progress import LAPTOP
 from ...engine.session.session import Session
 from ...plan.step import Plan, Stage
-from ...remote.host import Host
-from ...remote.this_computer import ThisComputer
+from ...remote.this_computer import beside_inventory
 from ...values import untrusted
 from .steps import ShareStore
 
@@ -35,7 +33,7 @@ class RecipientsPart(Part):
         shown = change.forecast(self, plan)
         if shown:
             session = change.confirm(self, plan)
-            this_computer = cast(Host, ThisComputer(LAPTOP, session.cluster.source.absolute().parent))
+            this_computer = beside_inventory(LAPTOP, session.cluster.source)
             replace(session, fleet=replace(session.fleet, hosts={LAPTOP: this_computer})).execute(shown)
         return shown
 
