@@ -8,7 +8,13 @@ from dataclasses import replace
 from ...desired.etcd.versions import newest
 from ...desired.inventory.abilities import allows, has_store, is_managed
 from ...desired.inventory.model import ClusterSpec, Version
-from ...observed.data.quota import NEARLY_FULL_SHARE, advise_raising, running_quota
+from ...observed.data.quota import (
+    NEARLY_FULL_SHARE,
+    advise_raising,
+    is_filled_by_free_pages,
+    running_quota,
+    used_share,
+)
 from ...observed.data.v2_store import leaving_v2
 from ...observed.diagnosis import data_loss
 from ...observed.diagnosis.faults import Diagnosis, Fault, diagnose
@@ -228,13 +234,10 @@ def _nearly_full(cluster: ClusterSpec, state: ClusterState) -> Iterator[Finding]
     for node in cluster.nodes:
         host = state.hosts.get(node.name)
         limit = running_quota(node, host) if host else None
-        if (
-            not (host and (endpoint := host.endpoint) and limit)
-            or endpoint.db_size < NEARLY_FULL_SHARE * limit
-        ):
+        if not (host and (endpoint := host.endpoint) and limit) or used_share(node, host) < NEARLY_FULL_SHARE:
             continue
         fix = run("defrag")
-        if endpoint.db_in_use >= NEARLY_FULL_SHARE * limit:
+        if not is_filled_by_free_pages(node, host):
             compact = run("compact", revision=endpoint.revision).then(fix)
             fix = steps(
                 by_hand(f"delete keys, to stay below its {size(limit)}").or_else(advise_raising(host)),

@@ -7,7 +7,7 @@ from urllib.parse import SplitResult, urlsplit
 
 from ....desired.inventory.model import url
 from ....engine.installation.discovery.found import FoundEtcd
-from ....values import untrusted
+from ....observed.connectivity.setup import urls_in
 
 _LOOPBACK = {"0.0.0.0": "127.0.0.1", "localhost": "127.0.0.1", "::": "::1"}  # noqa: S104 (recognised, not bound)
 
@@ -29,8 +29,6 @@ def _nearest(etcd: FoundEtcd, urls: str) -> SplitResult | None:
 
 
 def _listeners(etcd: FoundEtcd, urls: str) -> Iterator[SplitResult]:
-    for text in urls.split(","):
-        parts = urlsplit(untrusted.url(text.strip().rstrip("/")))
-        if parts.scheme in ("http", "https") and parts.hostname and parts.port:
-            address = etcd.container_address or _LOOPBACK.get(parts.hostname, parts.hostname)
-            yield urlsplit(url(address, parts.port, plain=parts.scheme == "http"))
+    for listener in urls_in(urls):
+        address = etcd.container_address or _LOOPBACK.get(listener.host, listener.host)
+        yield urlsplit(url(address, listener.port, plain=not listener.has_tls))
