@@ -236,11 +236,8 @@ class Recorder:
         """Pick the keys of a removal or an upgrade that may still fail. To record it would make its revert a danger."""
         session = self._session
         generation = session.certs.readable() if session.cluster.leaving else None
-        members = (
-            {node for node, _ in generation.credentials if node in session.cluster.leaving}
-            if generation
-            else set()
-        )
+        certified = {node for node, _ in generation.credentials} if generation else set()
+        members = certified.intersection(session.cluster.leaving)
         waiting = {
             key for key in keys if key.removeprefix("nodes.") in members or node_of_address(key) in members
         }

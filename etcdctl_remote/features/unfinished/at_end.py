@@ -30,10 +30,8 @@ def report_unfinished_after(session: Session) -> Iterator[None]:
     trace_in_etcd = start_in_background(has_trace_in_etcd, session)
 
     def report_changes(*, failed_half_way: bool) -> None:
-        if failed_half_way or _saw_traces(session) or result_within(ETCD_SECONDS, trace_in_etcd):
-            report(_unfinished_in_time(session))
-        else:
-            report(())
+        is_due = failed_half_way or _saw_traces(session) or result_within(ETCD_SECONDS, trace_in_etcd)
+        report(_unfinished_in_time(session) if is_due else ())
 
     try:
         yield

@@ -62,11 +62,8 @@ def dial(
         return results
 
     answers = fleet.spread({name: hosts[name] for name in by_source}, dial_from, HOSTS) if by_source else {}
-    all_results: dict[Connection, str] = {}
-    for answer in answers.values():
-        if isinstance(answer, dict):  # else an error: that host gives no results
-            all_results |= answer
-    return all_results
+    by_host = (answer for answer in answers.values() if isinstance(answer, dict))  # an error gives no results
+    return {conn: result for results in by_host for conn, result in results.items()}
 
 
 def combine_results(trial: Trial, result: str | None) -> Trial:

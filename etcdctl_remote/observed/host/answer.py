@@ -202,21 +202,16 @@ def _unit_config(lines: list[str], real_location: DataLocation | None) -> UnitCo
         return value_checks.check_remote_path(untrusted.clean(text)) if text else ""
 
     try:
-        data = path("data")
-        wal = path("wal")
-        config = path("config")
-        etcdctl = path("etcdctl")
+        data, wal, config, etcdctl = map(path, ("data", "wal", "config", "etcdctl"))
     except ValueError:
         return None
-    endpoint = untrusted.url(fields.get("endpoint"))
-    token = untrusted.matching(untrusted.MEMBER, fields.get("token"))
     return UnitConfig(
         data=data,
         wal=wal,
         config=config,
         etcdctl=etcdctl,
-        endpoint=endpoint,
-        token=token,
+        endpoint=untrusted.url(fields.get("endpoint")),
+        token=untrusted.matching(untrusted.MEMBER, fields.get("token")),
         initial_cluster=_initial_cluster(fields.get("members", "")),
     )
 

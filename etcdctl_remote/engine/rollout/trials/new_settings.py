@@ -129,12 +129,8 @@ def _trial_step(desired: DesiredState, state: ClusterState, spec: HostSpec, plac
 
 def dirs_to_chown(spec: HostSpec, host: HostState) -> set[str]:
     """Name the directories that are given to etcd's user before the start, such as a new disk that root owns."""
-    paths = set()
-    for folder in spec.dirs:
-        present = directory(host, folder.path)
-        if present and present.owner != folder.owner:
-            paths.add(folder.path)
-    return paths
+    pairs = ((folder, directory(host, folder.path)) for folder in spec.dirs)
+    return {folder.path for folder, present in pairs if present and present.owner != folder.owner}
 
 
 def _unit_with_optional(spec: HostSpec, missing: Collection[str] | None) -> str:

@@ -33,8 +33,7 @@ def refuse_partitioned(session: Session, state: ClusterState) -> None:
     if not state.up_but_not_serving:
         return
     reasons = broken_connections(session, state, state.up_but_not_serving, tls=False)
-    refusal = closed_port_refusal(state, reasons, session.observe()) if reasons else None
-    if refusal:
+    if reasons and (refusal := closed_port_refusal(state, reasons, session.observe())):
         raise refusal
 
 
