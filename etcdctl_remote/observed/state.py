@@ -197,6 +197,11 @@ class HostState:
         return self.unasked and self.health.uncertain
 
     @property
+    def has_lost_data(self) -> bool:
+        """Whether it has a marker but no data. Its disk may only be unmounted."""
+        return self.marker is not None and self.data is not Data.MEMBER
+
+    @property
     def shows_keys(self) -> bool:
         """Whether its member answers that a key was written. Keys of the v2 API do not show."""
         return self.endpoint is not None and self.endpoint.revision > 1

@@ -37,7 +37,7 @@ from ...engine.session.session import ConfirmedSession, Session, require_address
 from ...errors import Failed, Refused
 from ...local.background import start_in_background
 from ...observed.host.unit_state import YOUNG
-from ...observed.state import ClusterState, Data, HostState
+from ...observed.state import ClusterState, HostState
 from ...pki import rotation
 from ...pki.generation import Due, Generation
 from ...pki.reasons import Reversal, renewals
@@ -220,8 +220,7 @@ def _crashed_members(state: ClusterState, to_update: Collection[str]) -> tuple[s
 def _stays_stopped(host: HostState) -> bool:
     """Whether this member was stopped on purpose, or has lost its data. It gets its certificates but is not started."""
     on_purpose = host.unit.active == "inactive" and host.unit.result in ("", "success")
-    lost_data = host.marker is not None and host.data is not Data.MEMBER
-    return not host.unit.running and (on_purpose or lost_data)
+    return not host.unit.running and (on_purpose or host.has_lost_data)
 
 
 def _notes(

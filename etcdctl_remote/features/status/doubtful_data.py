@@ -11,7 +11,7 @@ from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.best_copy import DataDoubt
 from ...observed.diagnosis.remedies import wording_of
 from ...observed.diagnosis.start_obstacles import fails_to_start
-from ...observed.state import ClusterState, Data, HostState
+from ...observed.state import ClusterState
 from ...plan.journal_entries import DataDecision
 from ...values.finding import Finding
 from ...values.fix import see, steps, when
@@ -53,7 +53,7 @@ def _replacements(session: Session, state: ClusterState, newer: NewerMembers) ->
     for name, record in newer.items():
         if name in state.hosts and record.decision is DataDecision.GIVEN_UP:  # the operator chose the others
             yield given_up(session.cluster, state, name)
-    others = [name for name, host in state.hosts.items() if name not in newer and not _has_lost_data(host)]
+    others = [name for name, host in state.hosts.items() if name not in newer and not host.has_lost_data]
     for name in find_empty_beside_restored(session, state, others):
         yield describe_empty(session.cluster, state, name).of(name)
 
@@ -67,11 +67,6 @@ def newer_data_faults(session: Session, state: ClusterState) -> dict[str, Findin
         for name in records
     }
     return {name: replace(fault, fix=see("status")) for name, fault in faults.items()}
-
-
-def _has_lost_data(host: HostState) -> bool:
-    """Whether the host has a marker but no data. The advice for that case also covers a disk that is not mounted."""
-    return host.marker is not None and host.data is not Data.MEMBER
 
 
 def _never_had_keys(session: Session, ranking: CopyRanking | None) -> bool:

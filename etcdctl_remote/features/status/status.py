@@ -19,7 +19,7 @@ from ...observed.certificates.unloadable_files import with_unusable
 from ...observed.clients.old_port import last_on_old_port
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.best_copy import DataDoubt, advise_rebuild
-from ...observed.state import ClusterState, Data
+from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...values.finding import ANY_MEMBER_FAULT, Finding, Layer, Trait, consequences, in_layer
 from ...values.fix import by_hand, run
@@ -254,7 +254,7 @@ def _urgent_changes(state: ClusterState, unfinished: Iterable[Finding]) -> list[
     An unfinished adoption is among them only if no member has lost its data.
     """
     urgent = {"restore-unfinished", "patroni-paused"}
-    if not any(host.marker and host.data is not Data.MEMBER for host in state.hosts.values()):
+    if not any(host.has_lost_data for host in state.hosts.values()):
         urgent.add("adoption-unfinished")
     return [change for change in unfinished if change.code in urgent]
 
