@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..values.codes import Coded
-from ..values.quantities import grouped
+from ..values.groups import grouped
 from .data.quota import running_quota
 from .diagnosis.remedies import runner_on
 from .health import Role, StatusRow

@@ -16,7 +16,7 @@ from functools import cached_property
 from ..etcd.api.responses import DENIAL
 from ..values.finding import Finding
 from ..values.fix import NO_FIX, Fix
-from ..values.quantities import grouped
+from ..values.groups import grouped
 from .diagnosis.log_reader import Failure
 from .diagnosis.next_start import NextStart
 from .health import Health

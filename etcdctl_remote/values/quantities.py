@@ -7,10 +7,6 @@ import re
 from collections.abc import Iterable, Sequence
 from datetime import timedelta
 from fractions import Fraction
-from typing import TypeVar
-
-_K = TypeVar("_K")
-_V = TypeVar("_V")
 
 _NUMBER = r"([0-9]{1,20}(?:\.[0-9]{1,9})?) ?"
 _SIZE = re.compile(rf"{_NUMBER}(?:b|([kmgt])(i?b?))", re.I | re.A)  # `512b`, `8G`, `8 GiB`, `1.5GB`
@@ -111,11 +107,3 @@ def join_first(words: Sequence[str], limit: int) -> str:
     """Name the first few, and count the rest: `n1, n2 and 3 more`."""
     more = f" and {len(words) - limit} more" if len(words) > limit else ""
     return ", ".join(words[:limit]) + more
-
-
-def grouped(pairs: Iterable[tuple[_K, _V]]) -> dict[_K, list[_V]]:
-    """Collect the values of each key in their order, such as the hosts that share a sentence."""
-    groups: dict[_K, list[_V]] = {}
-    for key, value in pairs:
-        groups.setdefault(key, []).append(value)
-    return groups

@@ -18,7 +18,7 @@ from ...observed.host.findings import CheckResult, Grade
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...values.fix import Fix, by_hand, run, steps
-from ...values.quantities import grouped
+from ...values.groups import grouped
 from .facts import Facts
 from .names import explain_by_address, explain_by_name
 from .network_probe import Probe

@@ -15,7 +15,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...plan.step import Plan
 from ...remote.fleet import Fleet
 from ...remote.host import Command
-from ...values.quantities import grouped
+from ...values.groups import grouped
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9+._:-]{0,99}")
 """Valid package names. The name becomes part of a command that we suggest."""

@@ -20,7 +20,8 @@ from ...observed.host.findings import CheckResult, Grade
 from ...observed.host.foreign import LEAVE_UNTOUCHED
 from ...observed.state import Data
 from ...values.fix import by_hand, on_host, run, see, steps, when
-from ...values.quantities import grouped, size
+from ...values.groups import grouped
+from ...values.quantities import size
 from .checked_host import GIB, MIB, CheckedHost
 from .facts import DataDirOverride, Facts, FileSystem
 from .facts_command import sandbox_paths, writable_paths

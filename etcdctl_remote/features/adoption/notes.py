@@ -11,7 +11,7 @@ from ...engine.rollout.desired_state import DesiredState
 from ...pki.generation import Generation
 from ...pki.shared_secrets import USER
 from ...values.dangers import Circumstance, Danger
-from ...values.quantities import grouped
+from ...values.groups import grouped
 from .read_hosts import RunningMembers
 from .running_etcd import RunningEtcd
 

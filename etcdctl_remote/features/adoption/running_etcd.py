@@ -34,7 +34,7 @@ from ...remote.host import Command, Host
 from ...remote.runners import Unit
 from ...values import untrusted
 from ...values.codes import Coded
-from ...values.quantities import grouped
+from ...values.groups import grouped
 from ...values.secret import Login
 from .certificate_files import IMPORT_ADVICE, CertificateFiles, read_certificate_files
 

@@ -13,7 +13,8 @@ from ...remote.host import Host
 from ...remote.sudo_log import read_recording
 from ...values.finding import Clue, Finding, Layer
 from ...values.fix import Fix
-from ...values.quantities import grouped, join_words
+from ...values.groups import grouped
+from ...values.quantities import join_words
 from .application import ApplicationResult, check_application
 from .endpoints import ApplicationHost
 from .members import MemberDemands

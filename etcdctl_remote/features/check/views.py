@@ -11,7 +11,8 @@ from ...console.terminal.style import Paint
 from ...observed.connectivity.tls_rules import name_cas, quote_subject
 from ...observed.host.findings import CheckResult, Grade, document
 from ...values.finding import Layer
-from ...values.quantities import grouped, join_words
+from ...values.groups import grouped
+from ...values.quantities import join_words
 from ..applications.check_host import HostReport
 from ..applications.client_port import Api
 from ..applications.members import MemberDemands

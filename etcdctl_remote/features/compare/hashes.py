@@ -17,7 +17,7 @@ from ...observed.host.unit_state import UnitConfig
 from ...observed.state import ClusterState, clock
 from ...plan.requests.choice import member_api
 from ...remote.host import Host
-from ...values.quantities import grouped
+from ...values.groups import grouped
 from .comparison import Comparison
 from .stall import prepare_hash
 

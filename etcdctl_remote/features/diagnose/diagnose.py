@@ -24,7 +24,7 @@ from ...observed.member import metrics
 from ...observed.state import ClusterState, HostState
 from ...remote.host import Command, Host
 from ...values import untrusted
-from ...values.quantities import grouped
+from ...values.groups import grouped
 from ..status import log_events
 from ..status.log_events import Log
 from ..status.stop_signals import find_told_to_stop, read_recent_logs

@@ -22,7 +22,8 @@ from ...observed.diagnosis.split import describe_split
 from ...observed.state import ClusterState
 from ...plan.steps.snapshot import fetch_file
 from ...values import untrusted
-from ...values.quantities import grouped, pluralize
+from ...values.groups import grouped
+from ...values.quantities import pluralize
 from ..backups.save import back_up_stopped_member
 from ..backups.stored.manifest import name_of
 from ..backups.stored.seal import SUFFIX as SEALED

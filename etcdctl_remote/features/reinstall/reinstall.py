@@ -31,7 +31,8 @@ from ...errors import Problem, Refused, mark_unchanged
 from ...plan.step import Plan
 from ...values.codes import Coded
 from ...values.dangers import Danger, Purpose
-from ...values.quantities import grouped, join_words
+from ...values.groups import grouped
+from ...values.quantities import join_words
 from ..deploy import deploy
 from ..deploy.other_units import OtherEtcd, find_others
 from . import clearing, obstacles

@@ -19,7 +19,7 @@ from ...plan import conditions
 from ...plan.permit import limit_risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import RestartEtcd
-from ...values.quantities import grouped
+from ...values.groups import grouped
 from . import version_conditions
 from .put_back import fallback, put_back
 from .release_change import (

@@ -20,7 +20,7 @@ from ...observed.member.member_state import Endpoint
 from ...remote.host import Command, Host
 from ...values.codes import Coded
 from ...values.finding import Finding
-from ...values.quantities import grouped
+from ...values.groups import grouped
 from ..backups.baselines import local_baselines, revision_fall_in
 from ..backups.newer_records import read_records
 

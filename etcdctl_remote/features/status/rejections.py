@@ -16,7 +16,8 @@ from ...observed.state import ClusterState
 from ...values import untrusted
 from ...values.finding import Finding, Layer
 from ...values.fix import NO_FIX, Fix, run, see, steps
-from ...values.quantities import grouped, pluralize, seconds
+from ...values.groups import grouped
+from ...values.quantities import pluralize, seconds
 from .log_events import EventKind, Log, LogEvent
 from .stop_signals import TASK_DELAY, last_task
 

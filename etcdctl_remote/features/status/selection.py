@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from ...values.finding import ANY_MEMBER_FAULT, ANY_NODE, Finding, Layer, Trait
-from ...values.quantities import grouped
+from ...values.groups import grouped
 
 ABOUT_DATA = ("data-lost", "disk-unmounted", "wrong-data", "cloned-host", "first-identity")
 """The codes that say that a member must not start with the data that it has."""

@@ -34,7 +34,8 @@ from ...observed.member.alarms import NOSPACE, active_alarms
 from ...observed.state import ClusterState, quorum
 from ...values.finding import Finding, Layer, anywhere, consequences
 from ...values.fix import NO_FIX, by_hand, run, steps, when
-from ...values.quantities import grouped, size
+from ...values.groups import grouped
+from ...values.quantities import size
 from .selection import EXPLAINED_OUTAGE
 
 MAX_LAG = 1000

@@ -13,7 +13,7 @@ from ... import scripts
 from ...remote.fleet import HOSTS, Fleet
 from ...remote.host import Command, Host
 from ...values import untrusted
-from ...values.quantities import grouped
+from ...values.groups import grouped
 from .connections import DIAL_SECONDS, Connection, Trial
 
 TTL = 30

@@ -15,7 +15,7 @@ from ... import scripts
 from ...remote.fleet import Fleet
 from ...remote.host import Command
 from ...values.fix import NO_FIX, Fix, by_hand, on_host, steps
-from ...values.quantities import grouped
+from ...values.groups import grouped
 
 Side = Literal["INPUT", "OUTPUT"]
 

@@ -7,7 +7,8 @@ from dataclasses import replace
 
 from ...values.finding import Finding
 from ...values.fix import Fix
-from ...values.quantities import grouped, join_words
+from ...values.groups import grouped
+from ...values.quantities import join_words
 from .attempt import Reach
 from .firewall import HostRules, Rules, advise_without_rule, opening_fixes
 from .path_rules import Hop

@@ -16,7 +16,7 @@ from ...local.background import start_in_background
 from ...pki.authority import Credential
 from ...remote.fleet import HOSTS, Fleet
 from ...remote.host import Host
-from ...values.quantities import grouped
+from ...values.groups import grouped
 from ...values.secret import Secret
 from ..certificates.pem_files import (
     CertificateFile,

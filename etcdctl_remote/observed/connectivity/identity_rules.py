@@ -9,7 +9,8 @@ from ...desired.host import identity
 from ...values.basis import Basis
 from ...values.finding import Finding
 from ...values.fix import Fix, run, steps, when
-from ...values.quantities import grouped, join_words
+from ...values.groups import grouped
+from ...values.quantities import join_words
 from ..diagnosis.first_identity import FirstIdentity
 from ..diagnosis.remedies import wording_on
 from ..member.member_state import Member

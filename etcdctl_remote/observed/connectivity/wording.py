@@ -8,7 +8,8 @@ from dataclasses import dataclass, replace
 from ...values.basis import UNCONFIRMED, Basis
 from ...values.finding import Finding, Layer, Trait
 from ...values.fix import Fix, by_hand
-from ...values.quantities import grouped, join_words, pluralize
+from ...values.groups import grouped
+from ...values.quantities import join_words, pluralize
 from ..diagnosis.remedies import OURS, Wording
 from .attempt import Reach
 from .cause import DATA_DIR

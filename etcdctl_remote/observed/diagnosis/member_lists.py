@@ -16,7 +16,8 @@ from dataclasses import replace
 from ...desired.inventory.model import ClusterSpec, Version
 from ...values.finding import Finding
 from ...values.fix import run
-from ...values.quantities import grouped, join_words, pluralize
+from ...values.groups import grouped
+from ...values.quantities import join_words, pluralize
 from ..member.matching import member_of
 from ..member.member_state import Member
 from ..state import ClusterState, HostState

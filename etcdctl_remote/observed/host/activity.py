@@ -12,7 +12,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...values import untrusted
-from ...values.quantities import grouped
+from ...values.groups import grouped
 from ..state import HostState
 
 TICKS = 100

@@ -12,7 +12,7 @@ from ....observed.diagnosis.data_loss import data_paths
 from ....observed.diagnosis.other_clusters import describe_cloned_host
 from ....observed.state import ClusterState, Data
 from ....values.codes import with_code_of
-from ....values.quantities import grouped
+from ....values.groups import grouped
 from .. import lost_certificates
 from ..desired_state import DesiredState
 from ..restore_state import read_note, refuse_unfinished

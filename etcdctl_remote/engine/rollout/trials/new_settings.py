@@ -17,7 +17,7 @@ from ....observed.state import ClusterState, HostState
 from ....plan.step import ignore_progress
 from ....plan.steps.trial_start import PKI, TrialStart
 from ....remote.host import Host
-from ....values.quantities import grouped
+from ....values.groups import grouped
 from ....values.secret import Secret
 from ...session.session import Session
 from ..desired_state import DesiredState

@@ -23,7 +23,7 @@ from ....remote.runners import KUBEADM_ETCD, Runner, StaticPod, Unit
 from ....values.basis import Basis
 from ....values.finding import Finding, Layer, Trait, anywhere, consequences
 from ....values.fix import Fix, by_hand, on_host, run, see, steps, when
-from ....values.quantities import grouped
+from ....values.groups import grouped
 from .connections import AttachedConnections
 from .member_update import update_command
 

@@ -27,7 +27,7 @@ from ....observed.certificates.report_model import (
     Validity,
 )
 from ....values.fix import Fix, by_hand, run
-from ....values.quantities import grouped
+from ....values.groups import grouped
 
 FINGERPRINT_DIGITS = 8  # in the table; the document has all of them
 _NO_NODE = "-"  # the `Row.node` of a CA in the certificate store

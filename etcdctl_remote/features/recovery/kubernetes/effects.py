@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from ....plan.step import Note, Plan
 from ....values import untrusted
 from ....values.dangers import Circumstance, Danger
-from ....values.quantities import grouped
+from ....values.groups import grouped
 from . import places
 from .live import LiveObjects
 from .naming import Naming, by_kind

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
 from ....observed.data.keys import KeyValue, Selection
-from ....values.quantities import grouped
+from ....values.groups import grouped
 from .objects import KubeObject, Objects, read_object
 from .places import ROOTS, KubePlace, place_of
 

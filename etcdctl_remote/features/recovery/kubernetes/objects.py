@@ -11,7 +11,7 @@ from hashlib import sha256
 from typing import NamedTuple
 
 from ....observed.data.keys import KeyValue
-from ....values.quantities import grouped
+from ....values.groups import grouped
 from . import places
 from .places import KubePlace, place_of
 from .stored_value import Fields, decode, encryption_key

@@ -9,7 +9,8 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from ....values import untrusted
-from ....values.quantities import grouped, join_words
+from ....values.groups import grouped
+from ....values.quantities import join_words
 from . import places
 from .live import LiveObjects
 from .naming import Naming, by_kind, join_limited

@@ -23,7 +23,7 @@ from typing import NamedTuple
 
 from ....observed.data.keys import Keys, KeyValue
 from ....plan.steps.keys import Batch, WriteKeys, fits
-from ....values.quantities import grouped
+from ....values.groups import grouped
 from . import places
 from .objects import KubeObject, Objects, OwnerIndex
 

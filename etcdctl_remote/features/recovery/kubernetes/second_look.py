@@ -19,7 +19,8 @@ from ....errors import Failed
 from ....observed.data.keys import Keys
 from ....plan.step import Note, Plan, Stage
 from ....plan.steps.keys import SkipReason, WriteKeys, WriteResults
-from ....values.quantities import grouped, pluralize
+from ....values.groups import grouped
+from ....values.quantities import pluralize
 from . import controllers, obstacles, order, places
 from .live import LiveObjects
 from .naming import Naming

@@ -11,7 +11,8 @@ from ....observed.connectivity.setup import MemberSetup
 from ....observed.diagnosis.start_obstacles import fails_to_start
 from ....observed.state import Data
 from ....values.finding import Clue
-from ....values.quantities import grouped, join_words
+from ....values.groups import grouped
+from ....values.quantities import join_words
 from . import unit_options
 from .gather import HostEvidence, NamedPath
 from .unit_options import UnitOption

@@ -14,7 +14,8 @@ from ....console.terminal.tables import GAP, Cell, Table
 from ....observed.data.quota import NEARLY_FULL_SHARE
 from ....observed.health import StatusRow
 from ....observed.host.findings import CheckResult, Grade, worst_last
-from ....values.quantities import age, grouped, join_words, pluralize, size
+from ....values.groups import grouped
+from ....values.quantities import age, join_words, pluralize, size
 from ..report import Status
 from .findings import blocks_of, findings_document
 from .health import error_fields
