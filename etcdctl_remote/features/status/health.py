@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from contextlib import closing
 from dataclasses import dataclass, replace
 from functools import partial
+from typing import TYPE_CHECKING
 
 from ... import scripts
 from ...desired.inventory.abilities import has_programs
@@ -19,10 +20,11 @@ from ...observed.member import answers, etcdctl
 from ...observed.member.member_state import Endpoint
 from ...remote.host import Command, Host
 from ...values.codes import Coded
-from ...values.finding import Finding
-from ...values.groups import grouped
 from ..backups.baselines import local_baselines, revision_fall_in
 from ..backups.newer_records import read_records
+
+if TYPE_CHECKING:
+    from ...values.finding import Finding
 
 TIMEOUT = 5
 """Seconds: etcdctl's own default for one command."""
@@ -124,7 +126,9 @@ def _with_fault(endpoint: EndpointHealth, faults: Mapping[str, Finding]) -> Endp
 
 def _describe_clusters(statuses: Mapping[str, Endpoint]) -> str:
     """Say which member is in which cluster; "" if all are in the same one."""
-    members = grouped((status.cluster_id, name) for name, status in statuses.items())
+    members: dict[int, list[str]] = {}
+    for name, status in statuses.items():
+        members.setdefault(status.cluster_id, []).append(name)
     listing = "; ".join(f"{id:x}: {', '.join(sorted(names))}" for id, names in sorted(members.items()))
     return f"the members are in different clusters ({listing})" if len(members) > 1 else ""
 
