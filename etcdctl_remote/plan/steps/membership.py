@@ -201,7 +201,7 @@ class MoveMember:
         entry = next((member for member in members if member.id == self.member_id), None)
         if entry is None or entry.learner:
             what = "a learner" if entry else "no longer a member"
-            raise Refused(f"{self.target} is {what}: nothing was changed", "see `members`")
+            raise Refused(f"{self.target} is {what}, so its peer URL stays", "see `members`")
         if self.peer_url in entry.peer_urls:
             return
         words = (*self.etcdctl, "member", "update", f"{self.member_id:x}", f"--peer-urls={self.peer_url}")
