@@ -46,9 +46,8 @@ def check_host(session: Session, members: Sequence[MemberDemands], ssh_host: Hos
     host = ApplicationHost(ssh_host, host_facts.ask(ssh_host), session.cluster.name, members, session.fleet)
     reached = {}
     failing_urls = []
-    for url, outcome in host.follow(
-        host.advertised(public)
-    ):  # `public` drops loopback URLs if there are others
+    # `public` drops loopback URLs if there are others.
+    for url, outcome in host.follow(host.advertised(public)):
         if isinstance(outcome, Finding):
             failing_urls.append((url, outcome))
         elif fault := next(server_faults(outcome), None):

@@ -48,9 +48,8 @@ def connection_faults(
     else:
         findings = address_faults(session, state, on_disk)
     links: Links = {}
-    if (revision_fell or _is_in_doubt(state, working)) and not describe_split(
-        state
-    ):  # split members do serve
+    # A split explains the failures: its members do serve.
+    if (revision_fell or _is_in_doubt(state, working)) and not describe_split(state):
         from .connection_causes import find_connection_causes  # noqa: PLC0415 (a healthy cluster needs none of this)
 
         causes, links = find_connection_causes(session, state, left_out, revision_fell=revision_fell)

@@ -22,9 +22,8 @@ _NEVER_UNDONE = (
 
 def advise_undoing(member: HostEvidence, working: Sequence[HostEvidence]) -> Fix:
     """Advise it only for differences from the `working` members, in files that have changed."""
-    if "etcd" in map(
-        basename, member.changed
-    ):  # another version may need the differences, and may have written data
+    # Another version may need the differences, and may have written data.
+    if "etcd" in map(basename, member.changed):
         return NO_FIX
     options = odd_options(member, working)
     flags = odd_flags(member, working)
