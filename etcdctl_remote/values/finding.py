@@ -45,8 +45,6 @@ class Trait(Flag):
     """etcd notices the fix only at its next start."""
     MENDED_BY_RESTART = auto()
     """The member only has to load its changed files."""
-    FORBIDS_START = auto()
-    """The member must not be started as it is."""
     CERTIFICATES = auto()
     """Other certificates would help."""
     PEER_PORT = auto()

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from ...values.finding import ANY_MEMBER_FAULT, ANY_NODE, Finding, Layer, Trait
+from ...values.finding import ANY_MEMBER_FAULT, ANY_NODE, Finding, Layer
 from ...values.groups import grouped
 
 ABOUT_DATA = ("data-lost", "disk-unmounted", "wrong-data", "cloned-host", "first-identity")
@@ -22,17 +22,14 @@ def select(findings: Iterable[Finding]) -> tuple[Finding, ...]:
 
 
 def _without_unsafe_advice(findings: Sequence[Finding]) -> list[Finding]:
-    """Drop the advice on making systemd run a member that must not start. Our unit may refuse that start on purpose."""
-    held_back = {node for finding in findings if _forbids_start(finding) for node in finding.nodes}
+    """Drop the advice on making systemd run a member that lacks its data: our unit refuses that start on purpose."""
+    on_data = (finding for finding in findings if finding.layer is Layer.DATA or finding.code in ABOUT_DATA)
+    held_back = {node for finding in on_data for node in finding.nodes}
     return [
         finding
         for finding in findings
         if finding.layer is not Layer.SYSTEMD or held_back.isdisjoint(finding.nodes)
     ]
-
-
-def _forbids_start(finding: Finding) -> bool:
-    return finding.layer is Layer.DATA or finding.code in ABOUT_DATA or finding.has(Trait.FORBIDS_START)
 
 
 def _without_weaker(findings: Sequence[Finding]) -> list[Finding]:

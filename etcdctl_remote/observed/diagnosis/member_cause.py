@@ -11,7 +11,7 @@ from dataclasses import replace
 from ...desired.inventory.abilities import allows, is_managed
 from ...desired.inventory.model import ClusterSpec
 from ...values.basis import Basis
-from ...values.finding import Finding, Trait
+from ...values.finding import Finding
 from ...values.fix import by_hand, run, see, steps, when
 from ...values.quantities import size
 from ..host.disk import full
@@ -43,7 +43,7 @@ def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Finding 
         return Finding("unhealthy", f"{copies[0]} has taken its place", fix, basis=Basis.CERTAIN)
     if damage := data_loss.describe_damage(host):
         fix = steps("do not repair or delete it by hand", data_loss.advise_replacement(cluster, state, name))
-        return replace(damage, fix=fix, basis=Basis.CERTAIN, traits=Trait.FORBIDS_START)
+        return replace(damage, fix=fix, basis=Basis.CERTAIN)
     if cause := current_obstacle(host):
         return cause
     bound_address = outdated_binds(cluster, state).get(name)
@@ -74,8 +74,7 @@ def describe_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Find
             cause = replace(cause, details=(*cause.details, "Do not restart it"))
     elif host.unit.active == "activating":
         condition = "keeps crashing: "
-    traits = cause.traits | Trait.FORBIDS_START if host.overrides else cause.traits
-    return replace(cause, problem=f"{condition}{cause.problem}", traits=traits)
+    return replace(cause, problem=f"{condition}{cause.problem}")
 
 
 def describe_unhealthy(cluster: ClusterSpec, state: ClusterState, name: str) -> Finding:

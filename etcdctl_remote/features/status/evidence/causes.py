@@ -6,6 +6,7 @@ import posixpath
 from collections.abc import Iterable, Iterator
 
 from ....desired.host.unit_template import with_edit_as_suspect
+from ....observed.diagnosis.data_loss import describe_damage
 from ....observed.diagnosis.log_patterns import Topic
 from ....observed.diagnosis.remedies import wording_on
 from ....observed.diagnosis.start_obstacles import fails_to_start
@@ -26,6 +27,9 @@ _NEVER_READY = ("forking", "dbus", "oneshot")
 
 
 def cause_in(member: HostEvidence) -> Finding | None:
+    """Each fix ends with a start, so there is none for a member whose settings or damaged data forbid that."""
+    if member.observed.overrides or describe_damage(member.observed):
+        return None
     rules = (_systemd_cannot_run_etcd, _wrong_type, _closed_path, _own_network, _rejected_variable)
     cause = next(filter(None, (rule(member) for rule in rules)), None)
     if cause is None:

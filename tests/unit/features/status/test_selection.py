@@ -12,15 +12,7 @@ import pytest
 
 from etcdctl_remote.features.status.selection import ABOUT_DATA, select
 from etcdctl_remote.values.basis import Basis
-from etcdctl_remote.values.finding import (
-    ANY_MEMBER_FAULT,
-    Clue,
-    Finding,
-    Layer,
-    Trait,
-    anywhere,
-    consequences,
-)
+from etcdctl_remote.values.finding import ANY_MEMBER_FAULT, Clue, Finding, Layer, anywhere, consequences
 from etcdctl_remote.values.fix import NO_FIX, run
 
 
@@ -108,11 +100,6 @@ def test_the_line_for_scripts_has_the_evidence_and_the_code():
 def test_no_outage_is_claimed_if_a_certificate_only_keeps_us_from_asking():
     expired = finding("certificate-expired", Layer.IDENTITY, "n3", explains=anywhere("no-quorum"))
     assert select([finding("no-quorum", Layer.MEMBER), expired]) == (expired,)
-
-
-def test_a_member_whose_settings_forbid_its_start_is_not_helped_to_start():
-    forbidden = finding("needs-repair", Layer.MEMBER, "n3", traits=Trait.FORBIDS_START)
-    assert select([SYSTEMD_FAILED, forbidden]) == (forbidden,)
 
 
 def test_a_finding_yields_to_one_that_says_more_about_its_node():

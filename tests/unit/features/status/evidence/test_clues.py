@@ -21,6 +21,7 @@ from etcdctl_remote.observed.diagnosis.log_patterns import Topic
 from etcdctl_remote.observed.diagnosis.log_reader import Failure, find_failure
 from etcdctl_remote.observed.host.unit_state import UnitState
 from etcdctl_remote.observed.state import Data, HostState
+from etcdctl_remote.values.finding import Finding
 from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
 from tests.unit.features.status.evidence.members import CONFIG, DROP_IN, member
@@ -199,3 +200,17 @@ def test_the_units_user_is_doubted_if_a_closed_folder_belongs_to_a_third_account
     folder = NamedPath("/data", "/data", owner, "700", is_closed=True)
     log = Excerpt(etcd=("open /data: permission denied",))
     assert str(cause_in(member("n3", "User=nobody", log=log, paths=(folder,))).fix).startswith(first_words)
+
+
+@pytest.mark.parametrize(
+    "facts",
+    [
+        {"overrides": (Finding("needs-repair", "a drop-in sets force-new-cluster"),)},
+        {"data": Data.MEMBER, "failure": Failure((), ended=True, kind=Topic.DATA)},
+    ],
+    ids=["forced-start", "damaged"],
+)
+def test_a_member_that_must_not_start_is_not_helped_to_start(facts):
+    """In a split, `status` has no other finding on that member which could hide this one."""
+    strict = member("n3", "ProtectSystem=strict", log=READ_ONLY, paths=(TOUCH,))
+    assert cause_in(replace(strict, observed=replace(strict.observed, **facts))) is None
