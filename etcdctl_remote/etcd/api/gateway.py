@@ -21,7 +21,7 @@ from ...values.secret import Login
 from .responses import DENIAL, DIAL_SECONDS, LIMIT, Incoming, begin_response, body_of
 from .stream import stream_over
 
-C = TypeVar("C", bound="Tunnel | Gateway")
+C = TypeVar("C", bound="Tunnel | MemberApi")
 
 ERRORS = (OSError, EOFError, http.client.HTTPException, ValueError, RecursionError, zlib.error, Problem)
 """Everything a request can raise, also for deeply nested JSON. After a PermissionError, retrying does not help."""
