@@ -63,11 +63,15 @@ def _file_fault(member: MemberFacts, flag: str) -> tuple[str, str] | None:
         return "cannot be read by etcd's user", f"give that user access to {path} and to its folders"
     if member.observed.health.ok and member.has_started_with((path, setup.flags.get(certificate_flag, ""))):
         return None  # etcd works with this file, whatever we make of it
+    # The path may be wrong, and name another key or certificate, which must not be overwritten.
+    other_file = (
+        f"correct {setup.place(flag)}; only if {path} is the right path, put the right file back there"
+    )
     if not certificate_flag:  # the file is a certificate or a CA, not a key
         is_valid = path in member.bundles
-        return None if is_valid else ("holds no valid certificate", f"put the right file back at {path}")
+        return None if is_valid else ("holds no valid certificate", other_file)
     if flag in member.key_fits and member.key_fits[flag] is None:
-        return "holds no key that etcd can use without a password", f"put the right file back at {path}"
+        return "holds no key that etcd can use without a password", other_file
     if member.key_fits.get(flag) is False:
         return (
             f"is not the key of {setup.file(certificate_flag)}",

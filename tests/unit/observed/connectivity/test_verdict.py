@@ -210,6 +210,12 @@ def test_a_file_that_cannot_be_loaded_explains_the_exit(cluster):
     assert_one_advice(cluster, "cannot be read by etcd's user")
 
 
+def test_the_setting_is_doubted_before_a_file_of_another_kind_is_overwritten(cluster):
+    cluster.crash("n2", "fatal: discovery failed: tls: found a certificate rather than a key")
+    cluster.change("n2", key_fits={"peer-key-file": None})
+    assert_one_advice(cluster, "holds no key", "correct --peer-key-file in the unit; only if /peer.key is")
+
+
 @pytest.mark.parametrize(
     ("flag", "value", "line"),
     [
