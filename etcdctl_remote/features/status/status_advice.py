@@ -31,7 +31,7 @@ from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.health import StatusRow
 from ...observed.member import auth
 from ...observed.member.alarms import NOSPACE, active_alarms
-from ...observed.state import ClusterState, quorum
+from ...observed.state import ClusterState, Data, quorum
 from ...values.finding import Finding, Layer, anywhere, consequences
 from ...values.fix import NO_FIX, by_hand, run, steps, when
 from ...values.groups import grouped
@@ -169,7 +169,8 @@ def _lost_quorum(cluster: ClusterSpec, state: ClusterState) -> Finding:
     """Describe the outage. If each stopped member fails at its start, their own findings come first."""
     stopped = [host for host in state.hosts.values() if not host.unit.running]
     starts_fail = stopped and not state.unreachable and all(map(fails_to_start, stopped))
-    if starts_fail and data_loss.quorum_has_data(cluster, state):
+    settings_hide_data = all(host.overrides and host.data is Data.UNKNOWN for host in stopped)
+    if starts_fail and (settings_hide_data or data_loss.quorum_has_data(cluster, state)):
         return EXPLAINED_OUTAGE
     if starts_fail and data_loss.may_be_new(cluster, state):
         return replace(EXPLAINED_OUTAGE, details=(data_loss.UNLESS_NEW,))

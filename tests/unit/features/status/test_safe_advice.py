@@ -8,6 +8,7 @@ from etcdctl_remote.engine.rollout.pending_change import put_aside_by_change
 from etcdctl_remote.features.attach.installation.new_address import _with_consequences
 from etcdctl_remote.features.status.report import status
 from etcdctl_remote.features.status.selection import select
+from etcdctl_remote.observed.diagnosis.log_reader import Failure
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.values.finding import Finding, Layer
 from etcdctl_remote.values.fix import run
@@ -40,3 +41,13 @@ def test_a_member_change_that_only_the_records_show_puts_aside_the_advice_on_the
     change = Finding("member-change-unfinished", "remove-node has not finished", layer=Layer.WARNING)
     change = replace(change, explains=put_aside_by_change(["n3"]))
     assert select([schedule, change]) == (change,)
+
+
+def test_an_outage_has_no_fix_of_its_own_if_unreadable_settings_hide_the_data():
+    unreadable = Finding("needs-repair", "its settings are unknown", run("start"))
+    facts = {"data": Data.UNKNOWN, "overrides": (unreadable,), "failure": Failure((), ended=True)}
+    hosts = {name: stopped_host(name, **facts) for name in ("n1", "n2", "n3")}
+    report = status(cluster_spec(), ClusterState(hosts), cert_days={})
+    (outage,) = (finding for finding in report.findings if finding.code == "no-quorum")
+    assert outage.problem == "there is no quorum until that is corrected"
+    assert not outage.fix
