@@ -79,7 +79,7 @@ def _rejection_warnings(
         from_there = [client for client in from_there if _age(client, state) <= JUST_NOW]
     fallback = "see the logs of the programs on that host"
     return [
-        describe_rejected(client, state, by_hand(client.known_fix or fallback))
+        describe_rejected(client, state, by_hand(client.known_fix() or fallback))
         for client in from_there[:SHOWN]
     ]
 

@@ -198,7 +198,7 @@ def client_rejected(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign
         described = "; ".join(client.describe(evidence.now) for client in clients)
         lasts = any(client.goes_on(evidence.now) for client in clients)
         ended_at = None if lasts else max(client.last.at for client in clients)
-        yield Sign(f"it {described}", clients[0].fix, ended_at)
+        yield Sign(f"it {described}", clients[0].fix(), ended_at)
 
 
 def large_log(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:

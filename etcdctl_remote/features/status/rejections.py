@@ -12,7 +12,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...engine.session.session import Session
 from ...etcd.api.stream import PROBE_NAME
 from ...observed.connectivity.sockets import as_address
-from ...observed.state import ClusterState
+from ...observed.state import ClusterState, HostState
 from ...values import untrusted
 from ...values.finding import Finding, Layer
 from ...values.fix import NO_FIX, Fix, run, see, steps
@@ -31,7 +31,7 @@ _CERTIFICATE_REASON = re.compile(r"certificate: x509: (.*?)(?:: | \(|$)")
 """The reason in the error about a client's certificate, without details such as the time of the attempt."""
 _USER = re.compile(r'username:"([^"]*)"')
 _FIXES = {
-    "remote error|bad record MAC": "that client rejects etcd's certificate: check its CA, and its endpoints' names",
+    "remote error|bad record MAC": "that client rejects {certificate}: check its CA, and its endpoints' names",
     "certificate": "give that client a valid certificate from a CA that the members trust",
     "not look like a TLS": "that client speaks http: give it https endpoints, and etcd's CA",
     "version|cipher": "that client and etcd share no TLS version or cipher: update the client, or allow more in etcd",
@@ -80,16 +80,15 @@ class RejectedClient:
         ago = seconds(max(now - last.at, 0.0))
         return f"rejected {last.who} at least {pluralize(self.count, 'time')}, last {ago} ago: {last.reason}"
 
-    @property
-    def known_fix(self) -> str:
-        """Empty for a reason that we do not know."""
-        return next((fix for pattern, fix in _FIXES.items() if re.search(pattern, self.last.reason)), "")
+    def known_fix(self, file: str = "") -> str:
+        """Empty for a reason that we do not know. `file` holds the certificate that the member presents."""
+        fix = next((fix for pattern, fix in _FIXES.items() if re.search(pattern, self.last.reason)), "")
+        return fix.format(certificate=f"etcd's certificate {file}".rstrip())
 
-    @property
-    def fix(self) -> Fix:
+    def fix(self, file: str = "") -> Fix:
         address = self.last.address
         from_there = run("check", from_=address).which("tests that host") if address else NO_FIX
-        return steps(self.known_fix, see("check").which("says what a client needs"), from_there)
+        return steps(self.known_fix(file), see("check").which("says what a client needs"), from_there)
 
 
 def rejections(cluster: ClusterSpec, node: str, log: Log) -> Iterator[Rejection]:
@@ -155,9 +154,14 @@ def group_by_client(all_rejections: Iterable[Rejection]) -> list[RejectedClient]
 
 def rejected_clients(session: Session, state: ClusterState, logs: Mapping[str, Log]) -> list[Finding]:
     return [
-        describe_rejected(client, state, client.fix)
+        describe_rejected(client, state, client.fix(_served_file(session, state.hosts[client.last.node])))
         for client in still_rejected(session, state, logs)[:SHOWN]
     ]
+
+
+def _served_file(session: Session, host: HostState) -> str:
+    setup = session.observer.member_setup(host.node, host)
+    return setup.flags.get("cert-file", "") if setup else ""
 
 
 def still_rejected(session: Session, state: ClusterState, logs: Mapping[str, Log]) -> list[RejectedClient]:

@@ -13,7 +13,7 @@ import pytest
 from etcdctl_remote.features.diagnose.evidence import Evidence, MemberEvidence
 from etcdctl_remote.features.diagnose.rules import causes
 from etcdctl_remote.features.status.log_events import EventKind, Log, LogEvent
-from etcdctl_remote.features.status.rejections import rejected_clients
+from etcdctl_remote.features.status.rejections import group_by_client, rejected_clients, rejections
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.values.quantities import seconds
 from tests.simulation.fake_hosts import cluster_spec, command_result, fake_session
@@ -77,6 +77,13 @@ def test_one_client_gets_one_line_for_all_members():
         f"n1, n2 rejected the client at 10.0.9.9 at least 3 times, last 10 s ago: {EXPIRED};"
     )
     assert line.endswith("`check --from 10.0.9.9`, which tests that host")
+
+
+def test_the_fix_names_the_certificate_that_a_client_rejects():
+    (client,) = group_by_client(rejections(cluster_spec(), "n2", BAD_SERVER_CERTIFICATE))
+    assert str(client.fix("/ssl/server.pem")).startswith(
+        "that client rejects etcd's certificate /ssl/server.pem:"
+    )
 
 
 @pytest.mark.parametrize(
