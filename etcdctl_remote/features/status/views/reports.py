@@ -203,7 +203,9 @@ def _tolerance(status: Status) -> Cell:
             f"no spare endpoint: the loss of {join_words(needed)} cuts off the old port's clients", "yellow"
         )
     if tolerates == 0:
-        return Cell("no spare member: one more failure stops the cluster", "yellow")
+        only_links_fail = status.links and all(row.version for row in status.members)
+        outcome = "can stop" if only_links_fail else "stops"  # it depends on which member fails
+        return Cell(f"no spare member: one more failure {outcome} the cluster", "yellow")
     return Cell(f"tolerates the loss of {pluralize(tolerates, 'more member')}", "green")
 
 

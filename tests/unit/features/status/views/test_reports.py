@@ -302,3 +302,9 @@ def test_health_says_failed_to_commit_only_of_a_fault_that_stops_writes(code, le
     endpoint = FaultyEndpoint("n1", "https://a:2379", healthy=False, error=fault.sentence, fault=fault)
     text = health_table(HealthReport("demo", (endpoint,))).text(plain)
     assert text == f"https://a:2379 is unhealthy: {lead}its fault"
+
+
+def test_a_broken_link_does_not_make_every_failure_an_outage() -> None:
+    links = {("n1", "n2"): "refused", ("n2", "n1"): "ok"}
+    unlinked = replace(STATUS, members=STATUS.members[:2], links=links)
+    assert "one more failure can stop the cluster" in reports.status_table(unlinked).text(plain)
