@@ -5,7 +5,8 @@ from __future__ import annotations
 import json
 import re
 import time
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from urllib.parse import urlsplit
 
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import each
@@ -18,6 +19,7 @@ DEFAULT_URL = "http://localhost:2379"
 """What etcd advertises without the setting."""
 SETTLE_SECONDS = 7.0
 """Seconds after which a member that runs and is not ready counts as broken."""
+DIAL = """timeout 3 bash -c ': <"/dev/tcp/$0/$1"' "$1" "$2" 2>/dev/null && echo open; :"""
 UNIT_STATE = "systemctl show -p SubState -p NRestarts etcd"
 
 
@@ -77,6 +79,24 @@ def ask(cluster, seconds=1.5):
     return Truth(
         unusable=failed | _duplicate_members(replies) | strays, clients_only=ready and not strays, units=units
     )
+
+
+def with_peer_urls(cluster, truth):
+    """If all members answer, also dial their peer URLs.
+
+    A member that its peers cannot dial still serves reads, over the connections that it opens itself. But as the leader,
+    it renews no lease for the clients of the others.
+    """
+    if truth.broken:
+        return truth
+    members = json.loads(etcdctl(cluster, "member", "list", "-w", "json"))["members"]
+    closed = (member for member in members if not any(_is_open(cluster, url) for url in member["peerURLs"]))
+    return replace(truth, unusable={member["name"]: "its peer URL cannot be dialled" for member in closed})
+
+
+def _is_open(cluster, url):
+    place = urlsplit(url)
+    return "open" in execute(cluster.client, DIAL, place.hostname, str(place.port)).split()
 
 
 def etcdctl_words(url, seconds, certificate=CERTIFICATE):

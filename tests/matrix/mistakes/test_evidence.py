@@ -192,6 +192,20 @@ def test_encrypted_key_and_system_ca_bundle_cause_no_prompt_or_warning(cluster):
     assert f"{key} (--key-file in {UNIT}) holds no key" in " ".join(screen(cluster.lab).split())
 
 
+def test_a_leader_that_cannot_be_dialled_serves_reads_but_renews_no_lease(cluster):
+    """This is why `status` and the oracle call such a cluster degraded, although every member answers."""
+    cluster.create_working(NEWEST, "flags", {"n1": replace(cluster.working["n1"], closed={"2380": "REJECT"})})
+    adopting.attach(cluster.lab)
+    drive.must(cluster.lab, "move-leader", "--to", "n1", "-y")
+    lease = oracle.etcdctl(cluster, "lease", "grant", "60").split()[1]
+    through_n2 = oracle.etcdctl_words(oracle.advertised_url(cluster, "n2"), seconds=3)
+    renew = ("lease", "keep-alive", "--once", lease)
+    assert "keepalived" in oracle.etcdctl(cluster, *renew)
+    assert "keepalived" not in execute(cluster.client, 'timeout 8 "$@" 2>&1; :', *through_n2, *renew)
+    assert oracle.with_peer_urls(cluster, oracle.ask(cluster)).unusable.keys() == {"n1"}
+    assert "one more failure can stop the cluster" in screen(cluster.lab)
+
+
 def cas_with_serial_zero():
     """Return the CAs of Debian's bundle that our library warns of."""
     blocks = re.findall("-----BEGIN.*?END CERTIFICATE-----\n", SYSTEM_BUNDLE.read_text(), re.S)
