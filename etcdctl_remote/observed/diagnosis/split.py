@@ -96,7 +96,7 @@ def describe_split(state: ClusterState) -> Finding | None:
         "A member was restored on its own, or started without its data or with --force-new-cluster, or it keeps the "
         "identity of a first start before it was configured"
     )
-    never_formed = len(state.hosts) > 1 and all(map(lists_only_itself, state.hosts.values()))
+    never_formed = _has_never_formed(state)
     if never_formed:
         causes = "No member's initial-cluster names the others, so each has founded a cluster of its own"
     fix = steps(
@@ -110,6 +110,13 @@ def describe_split(state: ClusterState) -> Finding | None:
         when("if members were removed on purpose", "delete them from the inventory instead"),
     )
     return Finding(_SPLIT, f"the cluster is split: {'; '.join(sides)}", fix, details=(causes,))
+
+
+def _has_never_formed(state: ClusterState) -> bool:
+    """Members that share a cluster ID were one cluster, whose `initial-cluster` may have been removed since."""
+    hosts = state.hosts.values()
+    cluster_ids = [host.ids_in_log[0] for host in hosts if host.ids_in_log]
+    return len(hosts) > 1 and all(map(lists_only_itself, hosts)) and len(set(cluster_ids)) == len(cluster_ids)
 
 
 def _is_attached(state: ClusterState) -> bool:

@@ -97,12 +97,17 @@ def test_a_member_of_the_same_cluster_is_no_side(state):
     assert sides_with_quorum(state) == ()
 
 
-@pytest.mark.parametrize(("founders", "is_blamed"), [("", True), ("n1=https://a:1,n2=https://b:1", False)])
-def test_initial_cluster_is_blamed_only_if_no_member_lists_another(founders, is_blamed):
-    def attached(name, initial_cluster):
-        host = restored_alone(name, revision=1)
+@pytest.mark.parametrize(
+    ("founders", "cluster_id", "is_blamed"),
+    [("", 2, True), ("n1=https://a:1,n2=https://b:1", 2, False), ("", 1, False)],
+)
+def test_initial_cluster_is_blamed_only_if_each_has_founded_a_cluster(founders, cluster_id, is_blamed):
+    def attached(name, initial_cluster, cluster_id):
+        host = replace(restored_alone(name, revision=1), ids_in_log=(cluster_id, IDS[name]))
         unit = replace(host.unit, flags=(f"--name={name}", f"--initial-cluster={initial_cluster}"))
         return replace(host, unit=unit, installed=UnitConfig("/d", "", "", "", "", connect=print))
 
-    state = without_split(ClusterState({"n1": attached("n1", ""), "n2": attached("n2", founders)}))
+    state = without_split(
+        ClusterState({"n1": attached("n1", "", 1), "n2": attached("n2", founders, cluster_id)})
+    )
     assert ("initial-cluster" in str(describe_split(state).fix)) == is_blamed
