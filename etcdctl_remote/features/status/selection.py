@@ -33,8 +33,9 @@ def _without_unsafe_advice(findings: Sequence[Finding]) -> list[Finding]:
 
 
 def _without_weaker(findings: Sequence[Finding]) -> list[Finding]:
-    found = {(node, finding.code) for finding in findings for node in (ANY_NODE, *finding.nodes)}
-    return [finding for finding in findings if found.isdisjoint(finding.yields_to)]
+    proven = (finding for finding in findings if finding.basis.is_decisive)
+    found = {(node, finding.code) for finding in proven for node in (ANY_NODE, *finding.nodes)}
+    return [each for each in findings if each.layer is Layer.DATA or found.isdisjoint(each.yields_to)]
 
 
 def _without_consequences(findings: Sequence[Finding]) -> Iterator[Finding]:

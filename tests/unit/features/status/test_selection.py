@@ -107,3 +107,9 @@ def test_a_finding_yields_to_one_that_says_more_about_its_node():
     on_n2, on_n3 = (finding("needs-repair", Layer.MEMBER, node) for node in ("n2", "n3"))
     assert select([general, on_n3]) == (on_n3,)
     assert select([general, on_n2, DOWN]) == (general, on_n2)
+
+
+def test_no_finding_yields_to_an_inference():
+    general = replace(SYSTEMD_FAILED, yields_to=consequences(["n3"], "needs-repair"), explains=frozenset())
+    guess = finding("needs-repair", Layer.MEMBER, "n3", basis=Basis.INFERRED)
+    assert general in select([general, guess])
