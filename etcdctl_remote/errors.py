@@ -279,8 +279,9 @@ def set_host(host: str, problem: Problem) -> Problem:
 
 
 def mark_unchanged(problem: _P) -> _P:
-    """Add "nothing was changed" to the problem's message, and return the problem."""
-    problem.message = f"{problem.what}; nothing was changed"
+    """Add "nothing was changed" to the first line of the problem's message, and return the problem."""
+    headline, *details = problem.what.split("\n")
+    problem.message = "\n".join((f"{headline}; nothing was changed", *details))
     return problem
 
 

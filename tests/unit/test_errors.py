@@ -227,3 +227,9 @@ def test_running_again_is_advised_once() -> None:
 )
 def test_a_failed_request_is_worded_by_its_class(error, wording):
     assert errors.error_text("n1", error) == wording
+
+
+def test_the_first_of_several_lines_says_that_nothing_was_changed():
+    problem = Refused.unchanged("clients use v2\n  in use: /a")
+    assert problem.message == "clients use v2; nothing was changed\n  in use: /a"
+    assert problem.what == "clients use v2\n  in use: /a"

@@ -39,9 +39,8 @@ class TerminalAsker:
     def confirm_by_name(self, cluster: str, cost: str) -> bool:
         """Ask for the cluster's name below a risky plan. Without a terminal, refuse and quote `cost`: what can be lost."""
         if not self.present:
-            raise NoTerminal(
-                "this plan needs your confirmation, and there is no terminal; nothing was changed. "
-                f"The risk: {one_line(cost)}"
+            raise NoTerminal.unchanged(
+                f"this plan needs your confirmation, and there is no terminal\n  The risk: {one_line(cost)}"
             )
         self._release_terminal()
         answer = self._answer(f"Type the name of the cluster ({cluster}) to continue: ")

@@ -78,8 +78,8 @@ def refuse_uneditable(edit: Callable[..., bool], *args: Any) -> None:
     try:
         edit(*args, trial=True)
     except errors.Failed as problem:
-        raise errors.Refused(
-            f"this task must edit the inventory at the end, and cannot; nothing was changed: {problem.message}",
+        raise errors.Refused.unchanged(
+            f"this task must edit the inventory at the end, and cannot: {problem.message}",
             "make the inventory editable, for example with block style and one key per line, then run the task again "
             f"({problem.hint})",
         ) from problem

@@ -106,12 +106,12 @@ class Consent:
             objection.hint += f". Otherwise, {self._how_to_confirm(plan)}"
             return objection
         lines = (
-            "this plan would do harm that the command line does not allow; nothing was changed",
+            "this plan would do harm that the command line does not allow",
             *(f"{danger.code}: {danger}" for danger in unexpected),
         )
         hint = f"remove the cause, or accept that harm: {self._how_to_confirm(plan)}"
         danger, *_ = unexpected
-        return Refused(Coded(danger.code, "\n".join(lines)), hint)
+        return Refused.unchanged(Coded(danger.code, "\n".join(lines)), hint)
 
     def _has_typed_name(self, plan: Plan) -> bool:
         try:

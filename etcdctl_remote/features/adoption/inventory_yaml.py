@@ -36,10 +36,8 @@ def parse_described(text: str, path: Path) -> ClusterSpec:
     try:
         return reader.parse(text, path)
     except BadInventory as error:
-        message = "\n".join(
-            ("an inventory cannot describe this cluster; nothing was changed:", *error.mistakes)
-        )
-        raise Refused(
+        message = "\n".join(("an inventory cannot describe this cluster", *error.mistakes))
+        raise Refused.unchanged(
             Coded("not-adoptable", message),
             "change that with the tool that installed the cluster, then run the task again",
         ) from None

@@ -136,8 +136,8 @@ def read_imports(
             "to share one CA, set `peer_ca: same`"
         )
     if problems:
-        raise UsageError(
-            "\n".join(("this CA cannot be used; nothing was changed:", *(f"  {line}" for line in problems))),
+        raise UsageError.unchanged(
+            "\n".join(("this CA cannot be used", *(f"  {line}" for line in problems))),
             "fix these problems, or leave out --import so that `certs.init` creates a CA",
         )
     warnings = tuple(line for candidate in candidates.values() for line in candidate.warnings)

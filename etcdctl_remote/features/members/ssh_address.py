@@ -35,8 +35,8 @@ def refuse_out_of_reach(session: Session, node: NodeSpec, old: str, new: str) ->
     try:
         fleet, _ = Fleet.connect(after_move, read_only=True, password=session.ui.password)
     except Problem as problem:
-        raise Refused(
-            f"SSH will use {new} after the move, but cannot log in there; nothing was changed: {problem.message}",
+        raise Refused.unchanged(
+            f"SSH will use {new} after the move, but cannot log in there: {problem.message}",
             f"{problem.hint}; or set `host` for {node.name} in {cluster.source.name} to an address that SSH can keep using",
         ) from problem
     with closing(fleet):

@@ -19,8 +19,8 @@ def refuse_unfit_settings(path: Path, stops: Sequence[Version]) -> None:
     """Refuse an inventory that is invalid for a version on the way (`stops`)."""
     if mistakes := reader.mistakes_at(path, stops, without=ENABLE_V2):
         via = " → ".join(map(str, stops))
-        raise UsageError(
-            "\n".join(mistakes), f"fix those lines so that they are valid for etcd {via}; nothing was changed"
+        raise UsageError.unchanged(
+            "\n".join((f"the inventory is not valid for etcd {via}", *mistakes)), "fix those lines"
         )
 
 
@@ -29,8 +29,8 @@ def refuse_unwritable_version(path: Path, stops: Sequence[Version]) -> None:
         for version in stops:
             editing.set_version(path, version, without=_obsolete_setting(version), trial=True)  # only a test
     except Failed as problem:
-        raise UsageError(
-            f"{problem.message}; nothing was changed on any host",
+        raise UsageError.unchanged(
+            problem.message,
             "this task must update `version` in the inventory: make the file writable, write that "
             "line as a plain value (no `>`, `|`, alias or `<<`), then run the task again",
         ) from problem

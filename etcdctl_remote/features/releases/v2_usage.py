@@ -94,8 +94,7 @@ def _read_unused_keys(api: V2Api) -> tuple[V2Key, ...]:
     patroni = _patroni_members(keys)
     if writes or patroni:
         message = (
-            f"etcd 3.6 has no v2 API, and clients still write through it ({writes} times in {WATCH_SECONDS} s); "
-            "nothing was changed\n"
+            f"etcd 3.6 has no v2 API, and clients still write through it ({writes} times in {WATCH_SECONDS} s)\n"
             f"  in use: {format_keys({*changed_keys(before, keys), *patroni}) or 'keys that are hidden, or deleted again'}\n"
             f"  listed keys: {format_keys(keys) or 'none'}"
         )
@@ -104,7 +103,7 @@ def _read_unused_keys(api: V2Api) -> tuple[V2Key, ...]:
             if patroni
             else "move those clients to the v3 API, or stop them. Then run the task again"
         )
-        raise Refused(Coded("v2-clients", message), hint)
+        raise Refused.unchanged(Coded("v2-clients", message), hint)
     return keys
 
 

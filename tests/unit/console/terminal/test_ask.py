@@ -86,7 +86,7 @@ def test_without_a_terminal_the_flag_is_named(redirected: str) -> None:
     assert "--yes" in yes_error.value.hint
     assert yes_error.value.message == "Run this plan? Cannot ask without a terminal"
     assert name_error.value.message == (
-        "this plan needs your confirmation, and there is no terminal; nothing was changed. The risk: data is lost"
+        "this plan needs your confirmation, and there is no terminal; nothing was changed\n  The risk: data is lost"
     )
     assert password_error.value.hint == "run the task from a terminal"
     assert stdin.tell() == 0  # the waiting answer was not read

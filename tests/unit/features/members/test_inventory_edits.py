@@ -111,7 +111,7 @@ def test_an_edit_that_cannot_be_made_is_refused_first(
     deployment.cluster.source.write_text(text)
     step_count = len(deployment.world.done)
     # The task would have to edit the inventory at its end. Line 5 is that of n2.
-    with pytest.raises(Refused, match=r"at the end, and cannot; nothing was changed: .*inventory\.yaml:5"):
+    with pytest.raises(Refused, match=r"at the end, and cannot: .*inventory\.yaml:5.*nothing was changed"):
         task(deployment.session(), unattended_consent([], confirm="demo"), *arguments)
     assert len(deployment.world.done) == step_count
     assert deployment.cluster.source.read_text() == text

@@ -65,9 +65,7 @@ def test_inventory_whose_version_cannot_be_edited_is_refused_first(
     # The version becomes a folded YAML scalar on two lines: valid, but the task cannot edit it.
     source.write_text(source.read_text().replace('version: "3.6.18"', "version: >-\n  3.6.18"))
     before = source.read_bytes()
-    with pytest.raises(
-        UsageError, match=rf"{source}:3: cannot edit this line.*nothing was changed on any host"
-    ):
+    with pytest.raises(UsageError, match=rf"{source}:3: cannot edit this line.*nothing was changed"):
         upgrade(deployment) if task == "upgrade" else downgrade(deployment, "3.5")
     assert deployment.world.done == []
     assert source.read_bytes() == before
