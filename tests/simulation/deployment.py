@@ -75,7 +75,7 @@ class HashingHost(NamedHost):
             if self.name in self.rootless:
                 raise CommandFailed(self.name, command.about, 1, "Error: etcdserver: user name not found")
             return command_result("")
-        if command.script == scripts.load("releases/read_v2"):
+        if command.script in (scripts.load("releases/read_v2"), scripts.load("preflight/packages")):
             return command_result("")
         if command.script == scripts.load("backups/list_aside"):
             return list_aside(command, self.name, self.kept)
