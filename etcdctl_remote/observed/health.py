@@ -183,6 +183,8 @@ class EndpointHealth:
     """False if its host was unreachable or lacks etcdctl, so that the member's health is unknown."""
     asked_at: str = ""
     """The URL at which its own host has asked it; empty if it was not asked."""
+    despite_answer: bool = False
+    """Whether it is unhealthy for another reason than a failed read or write."""
 
     def with_status(self, status: Endpoint | None, split: str) -> EndpointHealth:
         """Fail a good read if the member has an alarm, or if `split` says that the members are in different clusters.

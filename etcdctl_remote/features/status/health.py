@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping
 from contextlib import closing
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -30,13 +30,7 @@ TIMEOUT = 5
 """Seconds: etcdctl's own default for one command."""
 _NOT_INSTALLED = 127  # the exit code if the host has no etcdctl
 _STATUS = "\n@@status\n"  # separates the two answers of `status/scripts/health.sh`
-
-
-@dataclass(frozen=True, kw_only=True)
-class FaultyEndpoint(EndpointHealth):
-    """A member that is unhealthy, whatever it has answered."""
-
-    fault: Finding
+_NO_COMMIT = ("no-writes", "serves-alone")  # with any other fault, the member has answered
 
 
 def health(session: Session) -> HealthReport:
@@ -120,7 +114,9 @@ def _has_newer_record(session: Session, statuses: Mapping[str, Endpoint]) -> boo
 
 def _with_fault(endpoint: EndpointHealth, faults: Mapping[str, Finding]) -> EndpointHealth:
     if fault := faults.get(endpoint.node):
-        return FaultyEndpoint(**vars(replace(endpoint, healthy=False, error=fault.sentence)), fault=fault)
+        return replace(
+            endpoint, healthy=False, error=fault.sentence, despite_answer=fault.code not in _NO_COMMIT
+        )
     return endpoint
 
 

@@ -6,10 +6,6 @@ from ....console.terminal.tables import Cell, Table
 from ....observed.health import EndpointHealth, HealthReport
 from ....values.codes import code_of
 from ....values.quantities import go_duration
-from ..health import FaultyEndpoint
-
-_NO_COMMIT = ("no-writes", "serves-alone")
-"""The only faults whose line may say "failed to commit". With the others, the member has answered."""
 
 
 def health_table(health: HealthReport) -> Table:
@@ -21,7 +17,7 @@ def _health_line(endpoint: EndpointHealth) -> Cell:
     asked_at = f" (asked at {endpoint.asked_at})" if endpoint.asked_at not in ("", endpoint.endpoint) else ""
     if not endpoint.healthy:
         reason = endpoint.error or "no reason given"
-        if isinstance(endpoint, FaultyEndpoint) and endpoint.fault.code not in _NO_COMMIT:
+        if endpoint.despite_answer:
             return Cell(f"{endpoint.endpoint} is unhealthy: {reason}", "red")
         failure = "failed to commit proposal" if endpoint.asked else "could not be checked"
         return Cell(f"{endpoint.endpoint} is unhealthy: {failure}: {reason}{asked_at}", "red")

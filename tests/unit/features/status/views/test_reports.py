@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.console.terminal.style import ansi, plain
-from etcdctl_remote.features.status.health import FaultyEndpoint
+from etcdctl_remote.features.status.health import _with_fault
 from etcdctl_remote.features.status.report import Status
 from etcdctl_remote.features.status.views import reports
 from etcdctl_remote.features.status.views.health import health_document, health_table
@@ -299,7 +299,7 @@ def test_suggested_inventory_lines_keep_their_indentation() -> None:
 )
 def test_health_says_failed_to_commit_only_of_a_fault_that_stops_writes(code, lead) -> None:
     fault = Finding(code, "its fault")
-    endpoint = FaultyEndpoint("n1", "https://a:2379", healthy=False, error=fault.sentence, fault=fault)
+    endpoint = _with_fault(EndpointHealth("n1", "https://a:2379", healthy=True), {"n1": fault})
     text = health_table(HealthReport("demo", (endpoint,))).text(plain)
     assert text == f"https://a:2379 is unhealthy: {lead}its fault"
 
