@@ -278,10 +278,10 @@ def set_host(host: str, problem: Problem) -> Problem:
     return problem
 
 
-def mark_unchanged(problem: _P) -> _P:
-    """Add "nothing was changed" to the first line of the problem's message, and return the problem."""
-    headline, *details = problem.what.split("\n")
-    problem.message = "\n".join((f"{headline}; nothing was changed", *details))
+def mark_unchanged(problem: _P, *lines: str) -> _P:
+    """Add "nothing was changed" to the problem's message, then any further lines, and return the problem."""
+    problem.message = "\n".join((f"{problem.what}; nothing was changed", *lines))
+    problem.what = "\n".join((problem.what, *lines))
     return problem
 
 

@@ -30,6 +30,7 @@ from etcdctl_remote.errors import (
     UsageError,
     attribute_to_host,
     gather,
+    mark_unchanged,
     none_reached,
     set_host,
 )
@@ -202,8 +203,7 @@ def test_no_message_ends_with_that_claim_in_its_own_words() -> None:
     """`deploy` and `upgrade` quote the refusal of a later phase, and the claim would then be false."""
     package = Path(etcdctl_remote.__file__).parent
     claiming = {path.name for path in package.rglob("*.py") if '; nothing was changed"' in path.read_text()}
-    # Beside `errors.py`: the first line of a list, and a hint.
-    assert claiming == {"errors.py", "consent.py", "installation_checks.py", "inventory_version.py"}
+    assert claiming == {"errors.py"}
 
 
 def test_running_again_is_advised_once() -> None:
@@ -230,6 +230,6 @@ def test_a_failed_request_is_worded_by_its_class(error, wording):
 
 
 def test_the_first_of_several_lines_says_that_nothing_was_changed():
-    problem = Refused.unchanged("clients use v2\n  in use: /a")
+    problem = mark_unchanged(Refused("clients use v2"), "  in use: /a")
     assert problem.message == "clients use v2; nothing was changed\n  in use: /a"
     assert problem.what == "clients use v2\n  in use: /a"

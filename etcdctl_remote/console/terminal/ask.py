@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TextIO
 
-from ...errors import LeftAtQuestion, NoTerminal, UsageError
+from ...errors import LeftAtQuestion, NoTerminal, UsageError, mark_unchanged
 from ...values.secret import Secret
 from .clean import one_line
 from .output import SIGN_OF_LIFE, Output
@@ -39,9 +39,8 @@ class TerminalAsker:
     def confirm_by_name(self, cluster: str, cost: str) -> bool:
         """Ask for the cluster's name below a risky plan. Without a terminal, refuse and quote `cost`: what can be lost."""
         if not self.present:
-            raise NoTerminal.unchanged(
-                f"this plan needs your confirmation, and there is no terminal\n  The risk: {one_line(cost)}"
-            )
+            problem = NoTerminal("this plan needs your confirmation, and there is no terminal")
+            raise mark_unchanged(problem, f"  The risk: {one_line(cost)}")
         self._release_terminal()
         answer = self._answer(f"Type the name of the cluster ({cluster}) to continue: ")
         if answer == cluster:

@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Protocol
 
-from ...errors import NoTerminal, Refused, UsageError
+from ...errors import NoTerminal, Refused, UsageError, mark_unchanged
 from ...observed.state import clock
 from ...plan.confirmed import is_within
 from ...plan.permit import dangers
@@ -105,13 +105,10 @@ class Consent:
         if objection := plan.objection:
             objection.hint += f". Otherwise, {self._how_to_confirm(plan)}"
             return objection
-        lines = (
-            "this plan would do harm that the command line does not allow",
-            *(f"{danger.code}: {danger}" for danger in unexpected),
-        )
-        hint = f"remove the cause, or accept that harm: {self._how_to_confirm(plan)}"
         danger, *_ = unexpected
-        return Refused.unchanged(Coded(danger.code, "\n".join(lines)), hint)
+        message = Coded(danger.code, "this plan would do harm that the command line does not allow")
+        hint = f"remove the cause, or accept that harm: {self._how_to_confirm(plan)}"
+        return mark_unchanged(Refused(message, hint), *(f"{each.code}: {each}" for each in unexpected))
 
     def _has_typed_name(self, plan: Plan) -> bool:
         try:

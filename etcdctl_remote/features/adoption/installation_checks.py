@@ -16,7 +16,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.other_installation import advise_both_ways
 from ...desired.layout import Layout
 from ...engine.rollout.checks import host_setup
-from ...errors import BadInventory, Refused
+from ...errors import BadInventory, Refused, mark_unchanged
 from ...observed.observe import Question, observe
 from ...observed.state import ClusterState, HostState
 from ...pki.inspect import lacking_names
@@ -77,14 +77,14 @@ def refuse(
     }
     common = [*other_obstacles, *obstacles_between_members(survey.running)]
     if common or by_host:
-        message = "\n  ".join((f"{cluster.name} cannot be adopted as it is", *common))
+        message = Coded("not-adoptable", f"{cluster.name} cannot be adopted as it is")
         hint = "fix that, on one member at a time, then run the task again"
         if _is_broken_without_keys(survey):
             hint = advise_both_ways(cluster)
         log_directories = [member.wal for member in survey.running.values() if member.wal]
         if any(path in line for path in log_directories for line in (*common, *by_host.values())):
             hint += ". Never remove `wal-dir`. To change it, stop the member and move the log's files first"
-        refusal = Refused.unchanged(Coded("not-adoptable", message), hint, by_host)
+        refusal = mark_unchanged(Refused(message, hint, by_host), *(f"  {line}" for line in common))
         refusal.code = next(filter(None, map(code_of, common)), refusal.code)  # prefer an obstacle's own code
         raise refusal
 

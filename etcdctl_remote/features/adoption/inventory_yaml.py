@@ -9,7 +9,7 @@ import yaml
 from ...desired.inventory import reader
 from ...desired.inventory.init import SshFlags
 from ...desired.inventory.model import ClusterSpec
-from ...errors import BadInventory, Refused
+from ...errors import BadInventory, Refused, mark_unchanged
 from ...values.codes import Coded
 from .describe import Data
 
@@ -36,8 +36,6 @@ def parse_described(text: str, path: Path) -> ClusterSpec:
     try:
         return reader.parse(text, path)
     except BadInventory as error:
-        message = "\n".join(("an inventory cannot describe this cluster", *error.mistakes))
-        raise Refused.unchanged(
-            Coded("not-adoptable", message),
-            "change that with the tool that installed the cluster, then run the task again",
-        ) from None
+        message = Coded("not-adoptable", "an inventory cannot describe this cluster")
+        hint = "change that with the tool that installed the cluster, then run the task again"
+        raise mark_unchanged(Refused(message, hint), *error.mistakes) from None

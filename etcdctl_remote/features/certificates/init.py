@@ -17,7 +17,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...engine.rollout import lost_certificates
 from ...engine.session.ownership import has_our_name
 from ...engine.session.session import Session
-from ...errors import Refused, UsageError
+from ...errors import Refused, UsageError, mark_unchanged
 from ...pki.authority import Authority
 from ...pki.crl import Port
 from ...pki.generation import Authorities, Generation, from_cas
@@ -136,10 +136,8 @@ def read_imports(
             "to share one CA, set `peer_ca: same`"
         )
     if problems:
-        raise UsageError.unchanged(
-            "\n".join(("this CA cannot be used", *(f"  {line}" for line in problems))),
-            "fix these problems, or leave out --import so that `certs.init` creates a CA",
-        )
+        hint = "fix these problems, or leave out --import so that `certs.init` creates a CA"
+        raise mark_unchanged(UsageError("this CA cannot be used", hint), *(f"  {line}" for line in problems))
     warnings = tuple(line for candidate in candidates.values() for line in candidate.warnings)
     return imported, warnings
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from ...desired.inventory import editing, reader
 from ...desired.inventory.model import Version
 from ...engine.session.session import Session
-from ...errors import Failed, Problem, UsageError
+from ...errors import Failed, Problem, UsageError, mark_unchanged
 from ...plan.events import Reached
 from .release_change import ReleaseChange
 
@@ -19,8 +19,8 @@ def refuse_unfit_settings(path: Path, stops: Sequence[Version]) -> None:
     """Refuse an inventory that is invalid for a version on the way (`stops`)."""
     if mistakes := reader.mistakes_at(path, stops, without=ENABLE_V2):
         via = " → ".join(map(str, stops))
-        raise UsageError.unchanged(
-            "\n".join((f"the inventory is not valid for etcd {via}", *mistakes)), "fix those lines"
+        raise mark_unchanged(
+            UsageError(f"the inventory does not fit etcd {via}", "fix those lines"), *mistakes
         )
 
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from ...engine.session.session import Session
-from ...errors import Refused
+from ...errors import Refused, mark_unchanged
 from ...observed.data.v2_store import V2Api, V2Files, V2Key, is_v2_on, read_files, serves_v2
 from ...observed.state import ClusterState
 from ...values import untrusted
@@ -93,17 +93,17 @@ def _read_unused_keys(api: V2Api) -> tuple[V2Key, ...]:
     writes = api.writes() - writes_before
     patroni = _patroni_members(keys)
     if writes or patroni:
-        message = (
-            f"etcd 3.6 has no v2 API, and clients still write through it ({writes} times in {WATCH_SECONDS} s)\n"
-            f"  in use: {format_keys({*changed_keys(before, keys), *patroni}) or 'keys that are hidden, or deleted again'}\n"
-            f"  listed keys: {format_keys(keys) or 'none'}"
+        message = f"etcd 3.6 has no v2 API, and clients still write through it ({writes} times in {WATCH_SECONDS} s)"
+        lines = (
+            f"  in use: {format_keys({*changed_keys(before, keys), *patroni}) or 'keys that are hidden, or deleted again'}",
+            f"  listed keys: {format_keys(keys) or 'none'}",
         )
         hint = (
             PATRONI_ADVICE
             if patroni
             else "move those clients to the v3 API, or stop them. Then run the task again"
         )
-        raise Refused.unchanged(Coded("v2-clients", message), hint)
+        raise mark_unchanged(Refused(Coded("v2-clients", message), hint), *lines)
     return keys
 
 
