@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 import time
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from urllib.parse import urlsplit
 
 from etcdctl_remote.features.lab.hosts import execute
@@ -91,7 +91,7 @@ def with_peer_urls(cluster, truth):
         return truth
     members = json.loads(etcdctl(cluster, "member", "list", "-w", "json"))["members"]
     closed = (member for member in members if not any(_is_open(cluster, url) for url in member["peerURLs"]))
-    return replace(truth, unusable={member["name"]: "its peer URL cannot be dialled" for member in closed})
+    return Truth({member["name"]: "its peer URL cannot be dialled" for member in closed}, units=truth.units)
 
 
 def _is_open(cluster, url):
