@@ -16,8 +16,6 @@ from urllib.parse import SplitResult, urlsplit
 
 import yaml
 
-from ... import scripts
-from ...desired.etcd import versions
 from ...desired.inventory import value_checks
 from ...desired.inventory.model import AttachSpec, ClusterSpec, MemberPlace, Version
 from ...desired.inventory.other_installation import advise_attaching, advise_replacing
@@ -34,7 +32,6 @@ from ...pki.keyring import Passphrase
 from ...plan.journal import Journal
 from ...plan.journal_entries import Baseline, journal_path
 from ...remote.fleet import Fleet
-from ...remote.host import Command
 from ...values import untrusted
 from ...values.finding import sentences
 from ...values.quantities import join_words
@@ -48,6 +45,7 @@ from .installation.first_identity import KeepsFirstIdentity, examine_identity
 from .installation.next_start import overrides
 from .installation.observer import AttachedObserver
 from .installation.session import connect_members, find_members, is_denied
+from .installation.version import of_data, of_etcdctl
 
 HEAD = "# Another tool runs this cluster; tasks read its settings from the hosts each time. See `help attached`.\n"
 Members = Mapping[str, AttachedMember]
@@ -119,7 +117,7 @@ def _survey(session: Session, root_password: Passphrase, place: MemberPlace) -> 
     never_served = first_start.has_failed(session, members, state)
     cluster_id = None if never_served else _choose_cluster_id(named, members, state)
     version = cast("AttachedObserver", session.observer).version(state)
-    return _Survey(members, state, cluster_id, version or _read_stored_version(session, members), password)
+    return _Survey(members, state, cluster_id, version or _infer_version(session, members), password)
 
 
 def _inventory_text(path: Path, request: LookRequest, choice: MemberChoice, survey: _Survey) -> str:
@@ -161,16 +159,16 @@ def _place(member: AttachedMember) -> dict[str, str]:
     )
 
 
-def _read_stored_version(session: Session, members: Members) -> Version:
-    """Read the minor version from a database. All its patch releases have the same format."""
+def _infer_version(session: Session, members: Members) -> Version:
+    """Take the version from a database, or else from the etcdctl that usually comes with etcd."""
     for name, member in members.items():
-        read = Command(
-            scripts.load("attach/stored_version"), (member.data,), "read etcd's version", writes=False
-        )
-        minor = session.fleet.hosts[name].run(read, check=False).text.strip()
-        if minor in versions.minor_versions():
-            version = versions.newest(minor)
+        if version := of_data(session.fleet.hosts[name], member.data):
+            minor = version.minor_version
             session.ui.warn(f"the data tells only that this is etcd {minor}, so the inventory says {version}")
+            return version
+    for name in members:
+        if version := of_etcdctl(session.fleet.hosts[name]):
+            session.ui.warn(f"etcd cannot be asked, so the inventory has the version of etcdctl on {name}")
             return version
     obstacles = sentences({name: next(overrides(member.etcd), None) for name, member in members.items()})
     raise Refused(

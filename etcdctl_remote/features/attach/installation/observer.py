@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import time
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import ExitStack, closing
@@ -37,7 +36,7 @@ from ....observed.member.matching import case_matched
 from ....observed.member.member_state import NO_LEADER, Served, Wire
 from ....observed.state import ClusterState, Data, HostState, NoAnswer, clock
 from ....remote.host import Command, Host
-from ....remote.runners import StaticPod, Unit
+from ....remote.runners import StaticPod
 from ....values.finding import Finding
 from ....values.fix import by_hand
 from .certificates import MEMBER_FILES, read_certificates, read_other_clients, with_proven_files
@@ -47,6 +46,7 @@ from .locate import Located, locate
 from .new_address import AddressCheck
 from .next_start import bad_certificates, overrides, wrong_wal_dir
 from .owners_only import owners_only
+from .version import of_program
 
 _CONNECTION_ERRORS = (Problem, SSLError, EOFError, Closing, ConnectionResetError)
 """The errors of our own connection. Any other error is an answer from etcd."""
@@ -202,21 +202,10 @@ class AttachedObserver(Observer):
         """Return etcd's version: from the members' answers, or else from a program's output or an image's tag."""
         if reported := [status.version for status in state.endpoints.values() if status.version]:
             return min(map(Version.parse_leading, reported))
-        for name, member in self.connections.members.items():
-            etcd = member.etcd
-            text = etcd.program
-            if isinstance(etcd.runner, Unit) and etcd.program:
-                command = Command(
-                    scripts.load("attach/version"),
-                    (etcd.reader.account, etcd.program),
-                    "read etcd's version",
-                    writes=False,
-                )
-                text = self.fleet.hosts[name].run(command, check=False).text
-            # The program prints `etcd Version: 3.5.1`, and an image is named like `etcd:v3.5.1`.
-            if version := re.search(r": ?v?(3\.[0-9]{1,2}\.[0-9]{1,3})", text):
-                return Version.parse(version[1])
-        return None
+        members = self.connections.members.items()
+        return next(
+            filter(None, (of_program(self.fleet.hosts[name], each.etcd) for name, each in members)), None
+        )
 
     def data_in(self, folder: str) -> dict[str, HostState]:
         """Read the hosts as if their member's data were in this subfolder of the data directory. Accept any cluster ID."""

@@ -173,8 +173,10 @@ def test_the_log_of_a_container_includes_its_standard_error(tmp_path):
 
 @runs("attach/version")
 def test_a_binary_is_asked_for_its_version_but_a_script_is_not_run(tmp_path):
-    assert "version" in script_output("attach/version", os.getuid(), "/bin/bash")
-    assert script_output("attach/version", os.getuid(), fake_program(tmp_path / "etcd", "echo started")) == ""
+    assert "version" in script_output("attach/version", os.getuid(), "/bin/bash", "--version")
+    assert "version" in script_output("attach/version", os.getuid(), "head", "--version")
+    wrapper = fake_program(tmp_path / "etcd", "echo started")
+    assert script_output("attach/version", os.getuid(), wrapper, "--version") == ""
 
 
 @runs("lock/check")
