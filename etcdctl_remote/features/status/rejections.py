@@ -11,8 +11,9 @@ from itertools import pairwise
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.session import Session
 from ...etcd.api.stream import PROBE_NAME
+from ...observed.connectivity.setup import MemberSetup
 from ...observed.connectivity.sockets import as_address
-from ...observed.state import ClusterState, HostState
+from ...observed.state import ClusterState
 from ...values import untrusted
 from ...values.finding import Finding, Layer
 from ...values.fix import NO_FIX, Fix, run, see, steps
@@ -31,8 +32,8 @@ _CERTIFICATE_REASON = re.compile(r"certificate: x509: (.*?)(?:: | \(|$)")
 """The reason in the error about a client's certificate, without details such as the time of the attempt."""
 _USER = re.compile(r'username:"([^"]*)"')
 _FIXES = {
-    "remote error|bad record MAC": "that client rejects {certificate}: check its CA, and its endpoints' names",
-    "certificate": "give that client a valid certificate from a CA that the members trust",
+    "remote error|bad record MAC": "that client rejects etcd's certificate{served}: check its CA, and its endpoints' names",
+    "certificate": "give that client a valid certificate from a CA that the members trust{trusted}",
     "not look like a TLS": "that client speaks http: give it https endpoints, and etcd's CA",
     "version|cipher": "that client and etcd share no TLS version or cipher: update the client, or allow more in etcd",
     "user name is empty": "give that client a login",
@@ -80,15 +81,17 @@ class RejectedClient:
         ago = seconds(max(now - last.at, 0.0))
         return f"rejected {last.who} at least {pluralize(self.count, 'time')}, last {ago} ago: {last.reason}"
 
-    def known_fix(self, file: str = "") -> str:
-        """Empty for a reason that we do not know. `file` holds the certificate that the member presents."""
+    def known_fix(self, setup: MemberSetup | None = None) -> str:
+        """Empty for a reason that we do not know. The member's own file or setting may be the wrong one, so name it."""
         fix = next((fix for pattern, fix in _FIXES.items() if re.search(pattern, self.last.reason)), "")
-        return fix.format(certificate=f"etcd's certificate {file}".rstrip())
+        served = f" {setup.flags['cert-file']}" if setup and "cert-file" in setup.flags else ""
+        trusted = f" by {setup.place('trusted-ca-file')}" if setup and not setup.from_inventory else ""
+        return fix.format(served=served, trusted=trusted)
 
-    def fix(self, file: str = "") -> Fix:
+    def fix(self, setup: MemberSetup | None = None) -> Fix:
         address = self.last.address
         from_there = run("check", from_=address).which("tests that host") if address else NO_FIX
-        return steps(self.known_fix(file), see("check").which("says what a client needs"), from_there)
+        return steps(self.known_fix(setup), see("check").which("says what a client needs"), from_there)
 
 
 def rejections(cluster: ClusterSpec, node: str, log: Log) -> Iterator[Rejection]:
@@ -153,15 +156,11 @@ def group_by_client(all_rejections: Iterable[Rejection]) -> list[RejectedClient]
 
 
 def rejected_clients(session: Session, state: ClusterState, logs: Mapping[str, Log]) -> list[Finding]:
-    return [
-        describe_rejected(client, state, client.fix(_served_file(session, state.hosts[client.last.node])))
-        for client in still_rejected(session, state, logs)[:SHOWN]
-    ]
-
-
-def _served_file(session: Session, host: HostState) -> str:
-    setup = session.observer.member_setup(host.node, host)
-    return setup.flags.get("cert-file", "") if setup else ""
+    findings = []
+    for client in still_rejected(session, state, logs)[:SHOWN]:
+        setup = session.observer.member_setup(client.last.node, state.hosts[client.last.node])
+        findings.append(describe_rejected(client, state, client.fix(setup)))
+    return findings
 
 
 def still_rejected(session: Session, state: ClusterState, logs: Mapping[str, Log]) -> list[RejectedClient]:

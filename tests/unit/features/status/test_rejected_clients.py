@@ -14,6 +14,7 @@ from etcdctl_remote.features.diagnose.evidence import Evidence, MemberEvidence
 from etcdctl_remote.features.diagnose.rules import causes
 from etcdctl_remote.features.status.log_events import EventKind, Log, LogEvent
 from etcdctl_remote.features.status.rejections import group_by_client, rejected_clients, rejections
+from etcdctl_remote.observed.connectivity.setup import MemberSetup
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.values.quantities import seconds
 from tests.simulation.fake_hosts import cluster_spec, command_result, fake_session
@@ -79,11 +80,17 @@ def test_one_client_gets_one_line_for_all_members():
     assert line.endswith("`check --from 10.0.9.9`, which tests that host")
 
 
-def test_the_fix_names_the_certificate_that_a_client_rejects():
-    (client,) = group_by_client(rejections(cluster_spec(), "n2", BAD_SERVER_CERTIFICATE))
-    assert str(client.fix("/ssl/server.pem")).startswith(
-        "that client rejects etcd's certificate /ssl/server.pem:"
-    )
+@pytest.mark.parametrize(
+    ("log", "words"),
+    [
+        (BAD_SERVER_CERTIFICATE, "rejects etcd's certificate /ssl/server.pem:"),
+        (rejection_log(990, 999), "a CA that the members trust by --trusted-ca-file in the unit"),
+    ],
+)
+def test_the_fix_names_the_members_own_file_or_setting(log, words):
+    setup = MemberSetup("n2", {"cert-file": "/ssl/server.pem"}, place=lambda flag: f"--{flag} in the unit")
+    (client,) = group_by_client(rejections(cluster_spec(), "n2", log))
+    assert words in str(client.fix(setup))
 
 
 @pytest.mark.parametrize(
