@@ -6,7 +6,6 @@ import json
 import re
 import time
 from dataclasses import dataclass, field
-from urllib.parse import urlsplit
 
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import each
@@ -19,7 +18,6 @@ DEFAULT_URL = "http://localhost:2379"
 """What etcd advertises without the setting."""
 SETTLE_SECONDS = 7.0
 """Seconds after which a member that runs and is not ready counts as broken."""
-DIAL = """timeout 3 bash -c ': <"/dev/tcp/$0/$1"' "$1" "$2" 2>/dev/null && echo open; :"""
 UNIT_STATE = "systemctl show -p SubState -p NRestarts etcd"
 
 
@@ -81,22 +79,27 @@ def ask(cluster, seconds=1.5):
     )
 
 
-def with_peer_urls(cluster, truth):
-    """If all members answer, also dial their peer URLs.
+def with_leases(cluster, truth):
+    """If all members answer, also renew a lease through each of them, under each leader.
 
-    A member that its peers cannot dial still serves reads, over the connections that it opens itself. But as the leader,
-    it renews no lease for the clients of the others.
+    Reads need a connection in only one direction. But a follower must dial the leader to renew a client's lease.
     """
     if truth.broken:
         return truth
-    members = json.loads(etcdctl(cluster, "member", "list", "-w", "json"))["members"]
-    closed = (member for member in members if not any(_is_open(cluster, url) for url in member["peerURLs"]))
-    return Truth({member["name"]: "its peer URL cannot be dialled" for member in closed}, units=truth.units)
+    urls = {name: advertised_url(cluster, name) for name in cluster.setups}
+    lease = etcdctl(cluster, "lease", "grant", "600").split()[1]
+    for leader in urls:
+        member_id = _read(cluster, leader, seconds=5)["header"]["member_id"]
+        move = etcdctl_words(",".join(urls.values()), seconds=20)
+        execute(cluster.client, '"$@"', *move, "move-leader", f"{member_id:x}")
+        if failing := [name for name, url in urls.items() if not _renews(cluster, url, lease)]:
+            return Truth(dict.fromkeys(failing, f"renews no lease while {leader} leads"), units=truth.units)
+    return truth
 
 
-def _is_open(cluster, url):
-    place = urlsplit(url)
-    return "open" in execute(cluster.client, DIAL, place.hostname, str(place.port)).split()
+def _renews(cluster, url, lease):
+    renew = (*etcdctl_words(url, seconds=5), "lease", "keep-alive", "--once", lease)
+    return "keepalived" in execute(cluster.client, 'timeout 5 "$@" 2>&1; :', *renew)
 
 
 def etcdctl_words(url, seconds, certificate=CERTIFICATE):

@@ -193,16 +193,13 @@ def test_encrypted_key_and_system_ca_bundle_cause_no_prompt_or_warning(cluster):
 
 
 def test_a_leader_that_cannot_be_dialled_serves_reads_but_renews_no_lease(cluster):
-    """This is why `status` and the oracle call such a cluster degraded, although every member answers."""
+    """This is why `status` calls such a cluster degraded, although every member answers."""
+    cluster.create_working(NEWEST, "flags")
+    assert not oracle.with_leases(cluster, oracle.ask(cluster)).broken
     cluster.create_working(NEWEST, "flags", {"n1": replace(cluster.working["n1"], closed={"2380": "REJECT"})})
     adopting.attach(cluster.lab)
-    drive.must(cluster.lab, "move-leader", "--to", "n1", "-y")
-    lease = oracle.etcdctl(cluster, "lease", "grant", "60").split()[1]
-    through_n2 = oracle.etcdctl_words(oracle.advertised_url(cluster, "n2"), seconds=3)
-    renew = ("lease", "keep-alive", "--once", lease)
-    assert "keepalived" in oracle.etcdctl(cluster, *renew)
-    assert "keepalived" not in execute(cluster.client, 'timeout 8 "$@" 2>&1; :', *through_n2, *renew)
-    assert oracle.with_peer_urls(cluster, oracle.ask(cluster)).unusable.keys() == {"n1"}
+    truth = oracle.with_leases(cluster, oracle.ask(cluster))
+    assert truth.unusable == dict.fromkeys(("n2", "n3"), "renews no lease while n1 leads")
     assert "one more failure can stop the cluster" in screen(cluster.lab)
 
 

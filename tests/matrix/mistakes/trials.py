@@ -39,10 +39,10 @@ def _outcome(cluster, case):
         cluster.create_working(case.version, case.style)
         attach = adopting.inspect_hosts(cluster.lab, task="attach")
         cluster.restart(changed)
-        truth = oracle.with_peer_urls(cluster, oracle.await_settled(cluster))
+        truth = oracle.with_leases(cluster, oracle.await_settled(cluster))
     else:
         cluster.create(case.version, case.style, changed)
-        truth = oracle.with_peer_urls(cluster, oracle.await_settled(cluster))
+        truth = oracle.with_leases(cluster, oracle.await_settled(cluster))
         attach = adopting.inspect_hosts(cluster.lab, task="attach")
     if attach.code:
         return Outcome(case, truth, Verdict(Kind.NO_ANSWER, ("`attach` refuses",)), str(attach))
@@ -51,7 +51,7 @@ def _outcome(cluster, case):
     if outcome.verdict.hit:
         return outcome
     # On a busy machine the oracle may have asked too early, and that is not the fault of `status`.
-    again = oracle.with_peer_urls(cluster, oracle.ask(cluster, seconds=3))
+    again = oracle.with_leases(cluster, oracle.ask(cluster, seconds=3))
     return outcome if again.kind == truth.kind else _ask_status(cluster, case, hosts, again)
 
 
