@@ -70,7 +70,10 @@ def member_of(cluster: ClusterSpec, state: ClusterState, node: NodeSpec) -> Memb
     marker = host.marker if host and host.marker and host.marker.name == node.name else None
     if marker and marker.member_id in listed:
         return listed[marker.member_id]
-    if at_url := member_at_url(state.members, own_peer_url(cluster, state, node)):
+    at_url = member_at_url(state.members, own_peer_url(cluster, state, node))
+    if at_url and any(other.member_id == at_url.id for other in state.hosts.values()):  # a copied setting
+        at_url = member_at_url(state.members, peer_url(cluster, node))
+    if at_url:
         return at_url
     return None if marker else _by_name(cluster, state, node)  # with a marker, a namesake is another member
 
