@@ -85,7 +85,8 @@ def blocks_of(findings: Iterable[Finding]) -> Blocks:
 def _merge_key(block: Block) -> tuple[str, ...]:
     clues = [clue.text for clue in block.evidence if clue.label in _DISTINCTIVE_LABELS]
     symptoms = [_without_numbers(_without_host(text, block.nodes)) for text in (*block.sentences, *clues)]
-    return (block.finding.code, *symptoms, _without_host(str(block.finding.fix), block.nodes))
+    steps = (_without_host(step.clause(before=None), block.nodes) for step in block.finding.fix.steps)
+    return (block.finding.code, *symptoms, "fix", *steps)
 
 
 def findings_document(blocks: Blocks) -> list[dict[str, object]]:
@@ -104,9 +105,10 @@ def findings_document(blocks: Blocks) -> list[dict[str, object]]:
 
 def _fix_rows(fixes: Sequence[Fix], advised: set[TaskCall]) -> Iterator[tuple[str, str]]:
     """Give each step a label and a text. The fixes differ only in their node, so a later one adds only what it runs."""
-    own = fixes[0].steps if fixes else ()
-    later = [step for fix in fixes[1:] for step in fix.steps if step.verb == "run" and step not in own]
-    for number, step in enumerate(_unless_advised(step, advised) for step in (*own, *later)):
+    merged: list[FixStep] = []
+    for first, *later in zip(*(fix.steps for fix in fixes), strict=True):
+        merged += dict.fromkeys((first, *(step for step in later if step.verb == "run")))
+    for number, step in enumerate(_unless_advised(step, advised) for step in merged):
         lead = str(step.joint) if number and step.joint else "fix"
         if step.condition or not step.verb:
             yield lead, step.clause(before=None)

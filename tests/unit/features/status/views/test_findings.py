@@ -114,3 +114,9 @@ def test_json_has_the_parts():
             "fixes": ["mend it, then run `start`"],
         }
     ]
+
+
+def test_each_step_is_done_on_all_hosts_before_the_next():
+    fixes = {node: on_host(node, "halt etcd").then(MEND_AND_START) for node in ("n1", "n2")}
+    text = str(render(*(down_finding(node, fix) for node, fix in fixes.items())))
+    assert text.index("`halt etcd` on n1") < text.index("`halt etcd` on n2") < text.index("`start`")
