@@ -311,6 +311,11 @@ KNOWN_CAUSES: tuple[Cause, ...] = (
         kind=Topic.SETUP,
     ),
     Cause(
+        r"mkdir (?P<path>[\w.-]+\.etcd): permission denied",
+        "it gets no data-dir, and may not create the default one, {path}",
+        kind=Topic.SETUP,
+    ),
+    Cause(
         r"cannot write to data directory|[Pp]ermission denied",
         "the user etcd may not use one of its files",
         if_ours=run("deploy").which("corrects the owners and modes of its files"),

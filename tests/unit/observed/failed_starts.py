@@ -45,6 +45,12 @@ ETCD: list[tuple[str, Sequence[str], str, str]] = [
         "/etc/hosts on n1",
     ),
     (
+        "no data-dir",
+        [zap("fatal", "discovery failed", "cannot access data directory: mkdir n1.etcd: permission denied")],
+        "it gets no data-dir, and may not create the default one, n1.etcd",
+        "",
+    ),
+    (
         "retention",
         [
             zap(

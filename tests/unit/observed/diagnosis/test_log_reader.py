@@ -51,6 +51,7 @@ def test_known_etcd_errors_are_explained_with_a_fix(lines: Sequence[str], means:
     assert means in why.splitlines()[0]
     assert len(why.splitlines()) > 1  # the log's own lines follow
     assert fix in advice
+    assert bool(advice) == bool(fix)
     assert "{" not in advice.replace("service: {", "")  # no placeholder is left
 
 
