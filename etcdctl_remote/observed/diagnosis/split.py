@@ -113,10 +113,11 @@ def describe_split(state: ClusterState) -> Finding | None:
 
 
 def _has_never_formed(state: ClusterState) -> bool:
-    """Members that share a cluster ID were one cluster, whose `initial-cluster` may have been removed since."""
+    """Different members with one cluster ID were one cluster, whose `initial-cluster` may have been removed since."""
     hosts = state.hosts.values()
-    cluster_ids = [host.ids_in_log[0] for host in hosts if host.ids_in_log]
-    return len(hosts) > 1 and all(map(lists_only_itself, hosts)) and len(set(cluster_ids)) == len(cluster_ids)
+    identities = {host.ids_in_log for host in hosts if host.ids_in_log}
+    are_strangers = len({cluster_id for cluster_id, _ in identities}) == len(identities)
+    return len(hosts) > 1 and all(map(lists_only_itself, hosts)) and are_strangers
 
 
 def _is_attached(state: ClusterState) -> bool:
@@ -125,8 +126,9 @@ def _is_attached(state: ClusterState) -> bool:
 
 def _advise_on_firewall(state: ClusterState) -> Fix:
     """Warn of sides that would take each other's messages. Members with different cluster IDs reject them."""
-    cluster_ids = {host.ids_in_log[0] for host in state.hosts.values() if host.ids_in_log}
-    if len(cluster_ids) == len(state.hosts) and not state.unreachable:
+    cluster_ids = [host.ids_in_log[0] for host in state.hosts.values() if host.ids_in_log]
+    are_known = len(cluster_ids) == len(state.hosts) and not state.unreachable
+    if are_known and (len(set(cluster_ids)) == len(cluster_ids) or _has_never_formed(state)):
         return NO_FIX
     stop = by_hand("stop etcd on all hosts") if _is_attached(state) else run("stop")
     return when(

@@ -111,3 +111,13 @@ def test_initial_cluster_is_blamed_only_if_each_has_founded_a_cluster(founders, 
         ClusterState({"n1": attached("n1", "", 1), "n2": attached("n2", founders, cluster_id)})
     )
     assert ("initial-cluster" in str(describe_split(state).fix)) == is_blamed
+
+
+def test_hosts_with_etcds_default_identity_need_no_warning_about_a_firewall():
+    def with_defaults(name):
+        host = replace(restored_alone(name, revision=1), ids_in_log=(0xCDF8, 0x8E9E))
+        return replace(host, unit=replace(host.unit, flags=(f"--name={name}",)))
+
+    split = describe_split(without_split(ClusterState({name: with_defaults(name) for name in ("n1", "n2")})))
+    assert "each has founded a cluster of its own" in split.description
+    assert "firewall" not in str(split.fix)
