@@ -43,7 +43,9 @@ def describe(setup: MemberSetup, others: Sequence[MemberSetup], flags: Iterable[
     for flag in flags:
         part = f"{setup.place(flag)} is {value_of(setup, flag)}"
         if others and flag in odd_flags(setup, others):
-            part += f" on {setup.node}, but {value_of(others[0], flag)} on {others[0].node}"
+            is_copy = setup.flags.get(flag) == others[0].flags.get(flag)
+            theirs = "and also" if is_copy else f"but {value_of(others[0], flag)}"
+            part += f" on {setup.node}, {theirs} on {others[0].node}"
         parts.append(part)
     return "; ".join(parts)
 

@@ -207,7 +207,7 @@ def _trust_fault(evidence: ConnectionEvidence, check: _Check) -> Finding | None:
         return _without_ca(verifier, side) if needs_ca else None
     if not any(is_ca(ca.certificate) or ca.subject == ca.issuer for ca in trusted):
         problem = f"{verifier.setup.file(flag)} holds no CA, only {name_cas(trusted)}"
-        fix = by_hand(f"put the cluster's CA into {verifier.setup.flags[flag]}")
+        fix = by_hand(f"let {verifier.setup.place(flag)} name a file with the cluster's CA")
         return _ca_cause(verifier, side, problem, fix).on(verifier.node)
     problem = f"is signed by {quote_subject(check.chain[-1].issuer)}, "
     if has_namesake(check.chain, trusted):

@@ -19,6 +19,7 @@ import pytest
 from etcdctl_remote.features.status import connection_causes
 from etcdctl_remote.observed.connectivity import firewall, wording
 from etcdctl_remote.observed.connectivity.attempt import Reach
+from etcdctl_remote.observed.connectivity.differences import describe
 from etcdctl_remote.observed.connectivity.evidence import SYSTEM_CAS
 from etcdctl_remote.observed.connectivity.host_facts import FileState, ListeningSocket
 from etcdctl_remote.observed.connectivity.routes import IpRoute
@@ -169,6 +170,13 @@ def test_a_source_address_that_the_peer_certificate_lacks_is_named(cluster):
         )
         cluster.replies["n2", other, Port.PEER] = Reach.CLOSED
     assert_one_advice(cluster, "n2: /peer.pem", "lacks 10.9.0.2")
+
+
+def test_a_copied_value_is_not_shown_as_a_contrast(cluster):
+    for name in NAMES:
+        cluster.set_flag(name, "name", "n1" if name == "n2" else name)
+    first, second, third = (cluster.members[name].setup for name in NAMES)
+    assert describe(second, [first, third], ["name"]) == "--name in the unit is n1 on n2, and also on n1"
 
 
 def test_a_rejection_of_good_certificates_names_the_restriction(cluster):
