@@ -70,9 +70,7 @@ def defrag(
         if cleanup := Plan(defrag_plan.title, tuple(defrag_steps.remove_leftover_copies(databases))):
             session.execute(cleanup)
         names = [step.host for step in due]
-        defrag_steps.run_turns(
-            session, lambda: observe_members(session), names, databases.limits, risks(defrag_plan)
-        )
+        defrag_steps.run_turns(session, names, databases.limits, risks(defrag_plan))
 
     if defrag_plan:
         confirm_and_execute(session, consent, defrag_plan, state, defragment_members)

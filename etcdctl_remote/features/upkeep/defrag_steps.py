@@ -7,13 +7,14 @@ leader and the time that the earlier turns took. A *copy* is the new database fi
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from ...desired.etcd import advisories, advisory_table
 from ...desired.inventory.abilities import is_managed
 from ...desired.inventory.model import Version
 from ...engine.rollout import membership
+from ...engine.rollout.observe_members import observe_members
 from ...engine.rollout.restart_member import hand_over_stages, order
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.session import ConfirmedSession, Session
@@ -217,16 +218,12 @@ def api_server_notes(state: ClusterState, nodes: Collection[str]) -> Iterator[st
 
 
 def run_turns(
-    session: ConfirmedSession,
-    observe: Callable[[], ClusterState],
-    nodes: Collection[str],
-    limits: DefragLimits,
-    accepted_risks: Collection[Risk],
+    session: ConfirmedSession, nodes: Collection[str], limits: DefragLimits, accepted_risks: Collection[Risk]
 ) -> None:
     """Run the turns, each planned from a new observation. Only the risks that the operator saw are taken."""
     remaining = list(nodes)
     while remaining:
-        state = observe()
+        state = observe_members(session)
         if silent := [name for name in remaining if name not in state.serving]:
             raise Refused(
                 f"{', '.join(silent)} stopped responding; not defragmented: {', '.join(remaining)}",

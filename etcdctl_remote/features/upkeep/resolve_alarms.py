@@ -89,7 +89,7 @@ def resolve(session: Session, consent: Consent) -> Plan:
         # The first member shows whether shrinking is enough. If not, the others are spared the downtime.
         nodes = order(case.full_nodes, state)
         for group in filter(None, (nodes[:1], nodes[1:])):
-            defrag_steps.run_turns(session, observe, group, databases.limits, risks(resolve_plan))
+            defrag_steps.run_turns(session, group, databases.limits, risks(resolve_plan))
             refuse_full(session.cluster, observe(), group)
         session.execute(Plan(resolve_plan.title, tuple(disarm_stage(observe(), case))))
         if comparison_warning:
