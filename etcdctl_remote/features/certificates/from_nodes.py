@@ -21,6 +21,7 @@ from ...pki.crl import Port, Revocations, Revoked
 from ...pki.generation import BUNDLES, Authorities, Generation, Slot
 from ...pki.inspect import Leaf, read_leaf
 from ...pki.profiles import Kind
+from ...values.groups import grouped
 from ...values.secret import Secret
 
 Files = Mapping[str, bytes]
@@ -72,7 +73,7 @@ def minority_cas(nodes: Mapping[str, Files]) -> Mapping[str, tuple[str, ...]]:
     for name in BUNDLES:
         for ca, holders in _holders(nodes, name).items():
             if not _is_majority(holders, nodes):
-                left_out[plain_name(ca.subject)] = holders
+                left_out[plain_name(ca.subject)] = tuple(holders)
     return left_out
 
 
@@ -126,13 +127,10 @@ def _choose_bundle(nodes: Mapping[str, Files], name: str) -> bytes:
     return next(matching_files, chain.pem(trusted))
 
 
-def _holders(nodes: Mapping[str, Files], name: str) -> dict[x509.Certificate, tuple[str, ...]]:
+def _holders(nodes: Mapping[str, Files], name: str) -> dict[x509.Certificate, list[str]]:
     """Map each CA in a bundle to the nodes that trust it."""
-    holders: dict[x509.Certificate, tuple[str, ...]] = {}
-    for node, files in nodes.items():
-        for ca in dict.fromkeys(chain.load(files[name])):
-            holders[ca] = (*holders.get(ca, ()), node)
-    return holders
+    cas_by_node = {node: dict.fromkeys(chain.load(files[name])) for node, files in nodes.items()}
+    return grouped((ca, node) for node, cas in cas_by_node.items() for ca in cas)
 
 
 def _is_majority(holders: Sized, nodes: Sized) -> bool:

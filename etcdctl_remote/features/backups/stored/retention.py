@@ -25,6 +25,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from ....desired.inventory.model import KeepSpec, Version
+from ....values.groups import grouped
 from . import order
 from .losses import is_recent, recent_losses
 from .manifest import Manifest
@@ -131,9 +132,7 @@ def _by_decisions(newest_first: list[Manifest], marks: Marks) -> _KeptByReason:
 
 def _of_former_versions(newest_first: list[Manifest], now: datetime) -> Iterator[Manifest]:
     """Yield the last backup of each former version of etcd, if it is recent. It is the way back from an upgrade."""
-    by_version: dict[str, list[Manifest]] = {}
-    for backup in newest_first:
-        by_version.setdefault(backup.version, []).append(backup)
+    by_version = grouped((backup.version, backup) for backup in newest_first)
     for backups in list(by_version.values())[1:]:
         counting = [backup for backup in backups if backup.counts]
         yield from (last for last in (backups[0], *counting[:1]) if is_recent(last, now))
@@ -183,12 +182,10 @@ def _apply_policy(newest_first: list[Manifest], keep: KeepSpec) -> _KeptByReason
 
 def _one_per_period(period: str, newest_first: list[Manifest], count: int) -> Iterator[Manifest]:
     """Choose one backup for each cluster ID in each of the last `count` periods."""
-    periods: dict[str, dict[int, list[Manifest]]] = {}  # by period, then by cluster ID
-    for backup in newest_first:
-        name = f"{backup.taken_at.astimezone(UTC):{PERIODS[period]}}"
-        by_cluster = periods.setdefault(name, {})
-        by_cluster.setdefault(backup.cluster_id, []).append(backup)
-    for by_cluster in list(periods.values())[:count]:
+    time_format = PERIODS[period]
+    periods = grouped((f"{backup.taken_at.astimezone(UTC):{time_format}}", backup) for backup in newest_first)
+    for in_period in list(periods.values())[:count]:
+        by_cluster = grouped((backup.cluster_id, backup) for backup in in_period)
         for candidates in by_cluster.values():
             counting = [backup for backup in candidates if backup.counts]
             yield counting[0] if counting else candidates[0]

@@ -170,11 +170,8 @@ def _fixes(rows: Iterable[Row]) -> Iterable[Cell]:
 
 def _names(rows: Iterable[Row]) -> str:
     """Name certificates briefly: `n1 (server, peer), n2 (client CA)`."""
-    roles: dict[str, dict[str, None]] = {}  # by node; the inner dict is an ordered set
-    for row in rows:
-        owner = LAPTOP if row.node == _NO_NODE else row.node
-        roles.setdefault(owner, {})[row.role] = None
-    return ", ".join(f"{node} ({', '.join(node_roles)})" for node, node_roles in roles.items())
+    by_node = grouped((LAPTOP if row.node == _NO_NODE else row.node, row.role) for row in rows)
+    return ", ".join(f"{node} ({', '.join(dict.fromkeys(roles))})" for node, roles in by_node.items())
 
 
 def _failure_lines(report: CertReport, limit: timedelta) -> Iterable[Cell]:
