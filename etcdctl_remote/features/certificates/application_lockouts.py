@@ -11,7 +11,7 @@ third state.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import datetime
 from itertools import pairwise
 from pathlib import Path
@@ -90,10 +90,6 @@ class Applications:
     accepted: tuple[str, ...] = ()
     """The applications of a `Lockout` that the plan shows. They are not waited for either."""
 
-    def accepting(self, lockout: Lockout) -> Applications:
-        """Return a copy that accepts this lockout, and no other."""
-        return replace(self, accepted=lockout.applications)
-
     def route(self, requested: tuple[Generation, ...]) -> Transition:
         """Decide which of the `requested` states this run goes through.
 
@@ -158,10 +154,8 @@ class Applications:
             ]
         if not affected:
             return None
-        return Lockout(tuple(lines), self._except_colleague(_advice(affected, state)))
-
-    def _except_colleague(self, advice: str) -> str:
-        return f"{NOT_FOR_COLLEAGUE}. For the others, {advice}" if self.colleague_left else advice
+        caveat = f"{NOT_FOR_COLLEAGUE}. For the others, " if self.colleague_left else ""
+        return Lockout(tuple(lines), caveat + _advice(affected, state))
 
     def refuse_lockout(self, current: Generation) -> None:
         """Refuse to leave the state `current` while that would cut off an application, unless that is accepted."""

@@ -164,7 +164,7 @@ def _plan_route(
     if only_lockout_left and (lockout := applications.blocking_lockout(route.states[-1])):
         hint = f"{lockout.advice}. Then continue with `rotate-certs --ca`"
         objection = Refused(lockout.message(route.states[-1]), hint)
-        applications = applications.accepting(lockout)
+        applications = replace(applications, accepted=lockout.applications)
         route = applications.route(requested)
         plan = _plan_all_states(cluster, route, state).with_objection(objection)
     return applications, route, replace(plan, stages=(*user_plan.stages, *plan.stages))
