@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from pathlib import Path
 
-from ...desired.inventory.encoding import read_bounded
+from ...desired.inventory.encoding import MAX_FILE_BYTES, read_bounded
 from ...desired.inventory.model import ClusterSpec
 from ...engine.rollout import lost_certificates
 from ...errors import Refused, UsageError
@@ -58,7 +58,12 @@ def issue(
     app = parse_application(cluster, options)
     out = options.out
     csr = options.csr
-    csr_key = incoming_csr.requested_key(_read_csr(csr), csr, app.profile.usages) if csr else None
+    csr_key = None
+    if csr:
+        content = read_flag_file(
+            "--csr", csr, "give a file with a certificate signing request", incoming_csr.LIMIT
+        )
+        csr_key = incoming_csr.requested_key(content, csr, app.profile.usages)
     generation = load_existing(cluster, keys)
     store = Store.beside(cluster, keys)
     refuse_other_signer(generation, cluster)
@@ -147,10 +152,8 @@ def _notes(app: Application, entry: Issued, generation: Generation, now: datetim
     return tuple(notes)
 
 
-def _read_csr(path: str) -> bytes:
+def read_flag_file(flag: str, path: str, hint: str, most: int = MAX_FILE_BYTES) -> bytes:
     try:
-        return read_bounded(Path(path).expanduser(), incoming_csr.LIMIT)
+        return read_bounded(Path(path).expanduser(), most)
     except OSError as error:
-        raise UsageError(
-            f"--csr {path}: {error.strerror}", "give a file with a certificate signing request"
-        ) from error
+        raise UsageError(f"{flag} {path}: {error.strerror}", hint) from error

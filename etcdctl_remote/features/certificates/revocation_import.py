@@ -5,16 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
-from pathlib import Path
 
 from cryptography import x509
 
-from ...desired.inventory.encoding import read_bounded
 from ...errors import Refused, UsageError
 from ...pki import crl
 from ...pki.authority import Authority
 from ...pki.crl import Port, Revocations, Revoked, ToRevoke
 from ...pki.generation import Generation
+from .issue import read_flag_file
 
 
 def import_lists(
@@ -62,7 +61,8 @@ def _read_lists(
     """Read each list; its signer decides which ports it is for."""
     lists: dict[Port, bytes] = {}
     for path in paths.split(","):
-        ports, der = crl.import_list(_read(path), path, signers, intermediates)
+        content = read_flag_file("--crl", path, "give the file with the revocation list")
+        ports, der = crl.import_list(content, path, signers, intermediates)
         for port in ports:
             if port in lists and crl.parse_serials(lists[port]) != crl.parse_serials(der):
                 raise UsageError(
@@ -108,12 +108,3 @@ def _entries(
             unknown = Revoked(serial, name="", when=now, until=None, ports=listed_on)
             entries.append(replace(targets_by_serial.get(serial, unknown), ports=listed_on))
     return tuple(entries)
-
-
-def _read(path: str) -> bytes:
-    try:
-        return read_bounded(Path(path).expanduser())
-    except OSError as error:
-        raise UsageError(
-            f"--crl {path}: {error.strerror}", "give the file with the revocation list"
-        ) from error
