@@ -15,7 +15,7 @@ from ...remote.host import Command, Host
 from ...values import untrusted
 from ..diagnosis.next_start import Limit, read_next_start
 from ..host.addresses import HostNetwork, read_network
-from ..host.owners_files import ROOT
+from ..host.owners_files import ROOT, Reader
 from .setup import MemberSetup
 from .sockets import as_address
 
@@ -81,9 +81,11 @@ class HostFacts:
         return frozenset(address for address in own if not (address.is_loopback or address.is_link_local))
 
 
-def ask(host: Host, setup: MemberSetup | None = None, paths: Sequence[str] = ()) -> HostFacts:
-    """Read a host. Without a member's `setup`, read only its clock, addresses and sockets."""
-    values: tuple[str, ...] = (*ROOT.arguments, "", "", "")
+def ask(
+    host: Host, setup: MemberSetup | None = None, paths: Sequence[str] = (), reader: Reader = ROOT
+) -> HostFacts:
+    """Read a host. Without a member's `setup`, read only its clock, addresses and sockets, and the `reader`'s process."""
+    values: tuple[str, ...] = (*reader.arguments, "", "", "")
     if setup:
         directories = (setup.flags.get("data-dir", ""), setup.former_data_dir)
         values = (*setup.reader.arguments, setup.runner.service, *directories, *paths)

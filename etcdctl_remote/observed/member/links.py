@@ -3,7 +3,7 @@
 The gate, our safety check before a member is disturbed, relies on `etcd_network_active_peers`. That can err both ways:
 
 - It stays 0 for a working link after a brief outage, if an old message fails once both ends have reconnected.
-  Such a link counts once the peer accepts a TLS connection with the member's certificate.
+  Such a link counts once the peer accepts a TLS connection with the member's certificate, unless etcd uses a proxy.
 - It stays 1 for a minute and longer after a firewall begins to drop packets. Such a link stops counting once
   a plain connection fails, also as etcd's user. Certificates are not tried here: `trials/peer_links` does that
   before a restart.
@@ -122,7 +122,20 @@ def _is_up(host: Host, link: PeerLink, context_of: PeerContext) -> bool:
         context = context_of(link.node)
     except (Problem, OSError):
         return False
-    return context is not None and any(_peer_accepts(host, url, context) for url in link.urls)
+    return context is not None and any(
+        _peer_accepts(host, url, context) and _dials_directly(host, link.pid, url) for url in link.urls
+    )
+
+
+def _dials_directly(host: Host, pid: int, url: str) -> bool:
+    """Whether etcd takes the way that we have tried. Its environment may send it to a proxy."""
+    from ..connectivity import host_facts, routes, setup  # noqa: PLC0415 (only for a link that seems down)
+
+    try:
+        proxies = host_facts.ask(host, reader=Reader(pid=pid)).proxies
+    except Problem:
+        return False
+    return not any(routes.proxy_variable(proxies, each) for each in setup.urls_in(url))
 
 
 def _peer_accepts(host: Host, url: str, context: SSLContext) -> bool:

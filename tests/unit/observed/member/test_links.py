@@ -19,6 +19,7 @@ from etcdctl_remote.observed.member.links import (
 )
 from etcdctl_remote.plan.quorum_gate import Act, Intent, may
 from etcdctl_remote.remote.fleet import Fleet
+from tests.simulation.fake_hosts import command_result
 from tests.unit.observed.certificates.tls_servers import OURS, LoopbackHost, http_response, tls_server
 from tests.unit.observed.peer_links import N1, N2, N3, OUR_CONTEXTS, state_with_links
 from tests.unit.plan.clusters import Voter
@@ -64,6 +65,10 @@ class MappingHost(LoopbackHost):
     """A host that maps each dialled address to the port of a test's server."""
 
     ports_by_address: dict[str, int] = field(default_factory=dict)
+    etcd_environment: str = ""
+
+    def run(self, command):
+        return command_result(f"@@proxies\n{self.etcd_environment}\n")
 
     def dial(self, address, port, timeout):
         closed_port = 1
@@ -83,6 +88,17 @@ def test_link_counts_if_the_right_peer_accepts_a_new_connection():
             )
             assert state.hosts["n1"].wire.links == links
             assert sorted(address for address, _ in host.dialled) == [N2, N3]
+
+
+@pytest.mark.parametrize(("exceptions", "links"), [("", set()), (N2, {2})])
+def test_our_direct_connection_proves_nothing_if_etcd_uses_a_proxy(exceptions, links):
+    with tls_server(peer_port("n2"), http_response("{}")) as port:
+        environment = f"https_proxy=http://proxy:3128\nno_proxy={exceptions}"
+        host = MappingHost("n1", ports_by_address={N2: port}, etcd_environment=environment)
+        state = LinkProbe(Fleet({"n1": host})).correct_links(
+            OUR_CONTEXTS, state_with_links({"n1": frozenset()})
+        )
+    assert state.hosts["n1"].wire.links == links
 
 
 def test_failed_probe_is_repeated_only_after_a_pause(monkeypatch):
