@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum, StrEnum, auto
 from functools import cached_property
 
@@ -331,6 +331,9 @@ class ClusterState:
     def leader(self) -> str | None:
         """The leader's node, or None if none of our nodes reports that it is the leader."""
         return next((node for node, endpoint in self.endpoints.items() if endpoint.leads), None)
+
+    def among(self, names: Iterable[str]) -> ClusterState:
+        return replace(self, hosts={name: self.hosts[name] for name in names})
 
     @property
     def cluster_ids(self) -> dict[int, tuple[str, ...]]:

@@ -92,7 +92,7 @@ def _save_best_member(survey: CopySurvey, path: Path, node: str, *, with_log: bo
     session = survey.session
     logs = survey.logs
     members = members_by_log(survey.ranking.copies)
-    state = replace(survey.state, hosts={copy.name: survey.state.hosts[copy.name] for copy in members})
+    state = survey.state.among(copy.name for copy in members)
     failures = dict(state.unreachable)
     _refuse_several_clusters(logs)
     comparison = compare_files(session, state, state.hosts)

@@ -89,7 +89,7 @@ def _refuse_or_plan(
     refuse_misplaced(desired.cluster, state)
     _refuse_while_voter_lost(desired, state, names)
     new_hosts.refuse_unfit_nodes(desired, state, names)
-    new_ones = new_hosts.with_only_hosts(state, names)
+    new_ones = state.among(names)
     desired = apply.with_archives(session, desired, new_ones, dry_run=consent.dry_run)
     task_plan = with_signing_notes(_plan_with_join_notes(desired, state, names), desired)
     return desired, with_package_warnings(task_plan, desired.cluster, session.fleet, names)

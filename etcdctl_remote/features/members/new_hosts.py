@@ -107,11 +107,6 @@ def _refuse_address(desired: DesiredState, state: ClusterState, node: NodeSpec) 
         )
 
 
-def with_only_hosts(state: ClusterState, names: Collection[str]) -> ClusterState:
-    """Return the state with only the named hosts, so that no release archive is fetched for the others."""
-    return replace(state, hosts={name: state.hosts[name] for name in names})
-
-
 def run_preflight(
     session: Session, desired: DesiredState, state: ClusterState, plan: Plan, turnover: Turnover
 ) -> None:

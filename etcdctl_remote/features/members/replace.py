@@ -64,7 +64,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     change = replace(change, data_unconfirmed=unreadable or leaving in comparison.minority)
     refuse(hosts, state, change)
 
-    hosts = hosts.with_release(session, new_hosts.with_only_hosts(state, [new]), dry_run=consent.dry_run)
+    hosts = hosts.with_release(session, state.among([new]), dry_run=consent.dry_run)
     task_plan = hosts.complete_plan(session, state, change, membership.with_risks(plan(hosts, state, change)))
 
     def replace_member(session: ConfirmedSession) -> None:

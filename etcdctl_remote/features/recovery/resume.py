@@ -90,7 +90,7 @@ def find_data_to_recover(
     swapped = [
         name for name in state.installed if name in moved_aside and not moved_aside[name].started_empty
     ]
-    swapped_state = replace(state, hosts={name: state.hosts[name] for name in swapped})
+    swapped_state = state.among(swapped)
     logs = read_logs(installation.session, swapped_state)
     refuse_unread(swapped_state, logs)
     if any(log.had_leader for log in logs.values()):

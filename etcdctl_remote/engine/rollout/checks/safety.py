@@ -122,7 +122,7 @@ def _check_only(
     check: Check, names: Collection[str], desired: DesiredState, state: ClusterState
 ) -> Mapping[str, str]:
     """Run a check on these hosts only."""
-    return check(desired, replace(state, hosts={name: state.hosts[name] for name in names}))
+    return check(desired, state.among(names))
 
 
 def _refuse_failing(
