@@ -29,6 +29,7 @@ from ..remote.fence import FencedHost, StartBy
 from ..remote.fleet import Fleet
 from ..remote.host import Host
 from ..values.codes import Coded, with_code_of
+from ..values.groups import grouped
 from .events import Listener, Said, StageStarted, StepDone, StepFailed, StepStarted, Transferred, Waiting
 from .key_uploads import refuse_recorded
 from .permit import Permit, refuse_unpermitted, stops
@@ -214,9 +215,7 @@ class Executor:
         return state, reason
 
     def _run_stage(self, stage: Stage, at_gate: ClusterState | None) -> None:
-        steps_by_host: dict[str, list[Step]] = {}
-        for step in stage.steps:
-            steps_by_host.setdefault(step.host, []).append(step)
+        steps_by_host = grouped((step.host, step) for step in stage.steps)
         self.fleet.each(
             lambda host: self._run_steps(host, steps_by_host[host.name], stage, at_gate),
             tuple(steps_by_host),

@@ -48,6 +48,7 @@ SHOWN = 60
 """Characters of a damaged line that are shown, so that the user can find it."""
 BLOCK = 1 << 16
 """Bytes that are read at once."""
+_MAKE_READABLE = "make it readable for your user, or move it away"
 
 
 @dataclass(frozen=True)
@@ -117,9 +118,7 @@ def read_lines(path: Path) -> Iterator[str]:
             with path.open(encoding="utf-8", errors="replace") as file:
                 yield from (line.rstrip("\n") for line in file)
     except OSError as error:
-        raise UsageError(
-            f"{path} cannot be read: {error.strerror}", "make it readable for your user, or move it away"
-        ) from error
+        raise UsageError(f"{path} cannot be read: {error.strerror}", _MAKE_READABLE) from error
 
 
 def entries_of(inventory: Path, event: str) -> Iterator[Entry]:
@@ -198,9 +197,7 @@ def read_backwards(path: Path) -> Iterator[str]:
                 yield from (line.decode("utf-8", "replace") for line in reversed(whole_lines))
             yield rest.decode("utf-8", "replace")
     except OSError as error:
-        raise UsageError(
-            f"{path} cannot be read: {error.strerror}", "make it readable for your user, or move it away"
-        ) from error
+        raise UsageError(f"{path} cannot be read: {error.strerror}", _MAKE_READABLE) from error
 
 
 def _is_valid_entry(fields: Mapping[str, Any]) -> bool:

@@ -31,10 +31,7 @@ class TerminalAsker:
         """Ask yes or no. Anything but yes means no, and the user is told so."""
         self._require_terminal(question, "check the plan first with `--dry-run`, then give --yes")
         answer = self._answer(f"{one_line(question)} [y/N]: ")
-        if answer.lower() in ("y", "yes"):
-            return True
-        self.output.note(f"aborted (the answer was {answer!r}): nothing was changed")
-        return False
+        return answer.lower() in ("y", "yes") or self._abort(answer)
 
     def confirm_by_name(self, cluster: str, cost: str) -> bool:
         """Ask for the cluster's name below a risky plan. Without a terminal, refuse and quote `cost`: what can be lost."""
@@ -43,8 +40,9 @@ class TerminalAsker:
             raise mark_unchanged(problem, f"  The risk: {one_line(cost)}")
         self._release_terminal()
         answer = self._answer(f"Type the name of the cluster ({cluster}) to continue: ")
-        if answer == cluster:
-            return True
+        return answer == cluster or self._abort(answer)
+
+    def _abort(self, answer: str) -> bool:
         self.output.note(f"aborted (the answer was {answer!r}): nothing was changed")
         return False
 

@@ -17,6 +17,7 @@ from ...observed.host.findings import CheckResult, Grade, failed_check
 from ...pki.generation import Generation
 from ...remote.fleet import HOSTS, Fleet
 from ...remote.host import Host
+from ...values.groups import grouped
 from .facts import Facts
 from .facts import ask as ask_for_facts
 from .fsync import measure
@@ -124,11 +125,9 @@ def refuse_failing(
     A caller may turn off `scope.network` if healthy members prove that it works.
     For nodes that are `leaving`, only the network check counts.
     """
-    by_node: dict[str, list[str]] = {}
-    for finding in run(cluster, generation, fleet, scope):
-        if finding.result is Grade.FAIL and not _is_ignored(finding, scope, leaving):
-            by_node.setdefault(finding.node, []).append(f"{finding.check}: {finding.message}")
-    if by_node:
+    failures = (row for row in run(cluster, generation, fleet, scope) if row.result is Grade.FAIL)
+    blocking = (row for row in failures if not _is_ignored(row, scope, leaving))
+    if by_node := grouped((row.node, f"{row.check}: {row.message}") for row in blocking):
         raise Refused.unchanged(
             f"{cluster.name} cannot be deployed because host checks failed",
             "fix the problems listed above; `check` shows the results of all checks",

@@ -135,8 +135,7 @@ def _with_archives(
     hosts = {name: state.hosts[name] for name, etcd in running.items() if etcd.lacks_etcdutl}
     if not hosts:
         return desired
-    archives = apply.acquire_archives(session, desired.cluster.version, ClusterState(hosts), consent.dry_run)
-    return replace(desired, archives=archives)
+    return apply.with_archives(session, desired, ClusterState(hosts), dry_run=consent.dry_run)
 
 
 def _save_certificates(session: Session, consent: Consent, generation: Generation) -> Plan:

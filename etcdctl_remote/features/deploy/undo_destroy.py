@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import partial
 
 from ...desired.host.identity import Identity
 from ...desired.host.spec import DirSpec, FileSpec, LinkSpec
@@ -211,9 +212,6 @@ def _deploy(session: Session, consent: Consent, nodes: set[str]) -> Plan:
     state = apply.observe(session, desired)
     desired = apply.with_archives(session, desired, state, dry_run=consent.dry_run)
     deploy_plan = planner.plan(desired, state)
-
-    def roll_out(ready: ConfirmedSession) -> None:
-        apply_plan(ready, desired, state, deploy_plan)
-
+    roll_out = partial(apply_plan, desired=desired, state=state, plan=deploy_plan)
     confirm_and_execute(session, consent, deploy_plan, state, roll_out, canary=False)
     return deploy_plan

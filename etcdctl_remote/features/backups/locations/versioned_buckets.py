@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
+from ....values.groups import grouped
 from ....values.untrusted import digits
 from ..stored.listing import MANIFEST, backup_pattern
 from ..stored.manifest import pki_of
@@ -75,10 +76,8 @@ def _find_hidden(store: BackupStore, prefix: str) -> dict[str, HiddenBackup]:
         files = _list_files(store, prefix)
     except ValueError:
         return {}
-    manifests: dict[str, list[str]] = {}
-    for name in files:
-        if match := re.fullmatch(f"(.+?){MANIFEST}", name):  # NAME.json or NAME.2.json
-            manifests.setdefault(match[1], []).append(name)
+    matches = (re.fullmatch(f"(.+?){MANIFEST}", name) for name in files)  # NAME.json or NAME.2.json
+    manifests = grouped((match[1], match[0]) for match in matches if match)
     hidden = {}
     for name, file in files.items():
         own_manifests = manifests.get(name, [])

@@ -48,15 +48,10 @@ def _describe_issued(issuance: Issuance) -> str:
     if issuance.bundle:  # the files that `--out` has written
         lines += map(str, issuance.bundle.paths)
     else:
-        lines.append(_describe_stored(issuance))
+        export = f"`certs.export --name {issuance.certificate.name} --out FOLDER`"
+        lines.append(str(issuance.store_entry))
+        lines.append(f"{export} writes the files for the application, including the CA certificate")
     return "\n".join(lines)
-
-
-def _describe_stored(issuance: Issuance) -> str:
-    return (
-        f"{issuance.store_entry}\n`certs.export --name {issuance.certificate.name} --out FOLDER` writes the files for the "
-        "application, including the CA certificate"
-    )
 
 
 def export_result(cluster: ClusterSpec, issuance: Issuance) -> tuple[str, dict[str, object]]:
