@@ -76,8 +76,8 @@ def _systemd_cannot_run_etcd(member: HostEvidence) -> tuple[str, str] | None:
     fix = ""
     if member.unit.get("NeedDaemonReload") == "yes":
         fix = "check the last edit of the unit, which systemd has not loaded"
-    elif {option.name for option in options} == {"ExecStart"} and member.paths and is_denied(member):
-        fix = f"let etcd's user execute {member.paths[0].path}"
+    elif {option.name for option in options} == {"ExecStart"} and is_denied(member):
+        fix = f"let etcd's user execute {member.paths[0].path if member.paths else 'the program'}"
     elif 0 < len(options) <= 2:
         fix = f"correct {', or '.join(describe_place(member, option, option.place) for option in options)}"
     return "systemd cannot run etcd", fix

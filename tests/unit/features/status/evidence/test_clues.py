@@ -191,6 +191,8 @@ def test_a_program_that_may_not_be_executed_is_not_blamed_on_its_line_in_the_uni
     program = NamedPath("/bin/etcd", "/bin/etcd", "root:root", "700")
     failing = member("n3", "ExecStart=…", log=Excerpt(systemd=denied, could_not_run=True), paths=(program,))
     assert str(cause_in(failing).fix) == "let etcd's user execute /bin/etcd, then run `deploy`"
+    # In a crash loop, the log may be read before the attempt has named its path.
+    assert str(cause_in(replace(failing, paths=())).fix).startswith("let etcd's user execute the program")
 
 
 @pytest.mark.parametrize(
