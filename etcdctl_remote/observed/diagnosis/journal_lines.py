@@ -30,6 +30,9 @@ _ROUTINE = re.compile(
     r"^(?:Start|Stopp)(?:ing|ed) |^Failed to start |Scheduled restart|Consumed |restart counter|^/"
 )
 _OWN_UNIT = re.compile(r"^\S+\.service: ")
+_GRPC_ADDRESS = re.compile(
+    r'\{\s*"?Addr"?: ("[^"]*").*\}(?=\. Err)'
+)  # a Go struct, of which only the address matters
 _STOPPING = re.compile("Stopping ")
 _RESTARTED = "Scheduled restart"
 
@@ -145,7 +148,8 @@ def _plain_level(message: str, record: Mapping[str, object]) -> str:
 def format_line(line: Line) -> str:
     """Show a line as a person reads it: level, message, and the fields that matter."""
     if not line.fields:
-        return quote_log(_OWN_UNIT.sub("", line.text) if line.by_systemd else line.text, most=300)
+        text = _OWN_UNIT.sub("", line.text) if line.by_systemd else _GRPC_ADDRESS.sub(r"\1", line.text)
+        return quote_log(text, most=300)
     shown_fields = line.fields.keys() - _USUAL if line.level in FATAL else line.fields.keys() & _PLACES
     extra = "".join(f" {key}={line.fields[key]}" for key in sorted(shown_fields))
     return quote_log(f"{line.level}: {line.summary}{extra}", most=400)

@@ -15,7 +15,7 @@ import pytest
 
 from etcdctl_remote.errors import Failed, TimedOut
 from etcdctl_remote.observed.diagnosis.examine import read_failure
-from etcdctl_remote.observed.diagnosis.journal_lines import parse
+from etcdctl_remote.observed.diagnosis.journal_lines import format_line, parse
 from etcdctl_remote.observed.diagnosis.log_patterns import KNOWN_CAUSES
 from etcdctl_remote.observed.diagnosis.log_reader import complaints, find_failure
 from etcdctl_remote.observed.host.unit_state import UnitState
@@ -305,7 +305,8 @@ def test_the_host_sends_no_info_lines_and_no_stack(tmp_path):
         "created by x.y",
     ]
     kept = [entry("panic: assertion failed: Page expected to be: 3"), FAILED]
-    lines = [zap("info", "fine"), kept[0], *map(entry, stack), kept[1]]
+    wal_dirs = [zap("info", "starting an etcd server", **{"wal-dir": path}) for path in ("", "/wal")]
+    lines = [*wal_dirs, kept[0], *map(entry, stack), kept[1]]
 
     # journalctl and etcd write JSON without spaces. `replace` removes those in etcd's JSON, which is quoted in MESSAGE.
     compact = [
@@ -319,7 +320,7 @@ def test_the_host_sends_no_info_lines_and_no_stack(tmp_path):
     assert read_failure(HostState("n1"), host).means.startswith("its data directory is damaged: the database")
     (command,) = host.asked
     assert (command.writes, command.args, command.timeout) == (False, ("400",), 20)  # 400 lines
-    assert host.run(command).text.splitlines() == [compact[1], compact[-1]]  # the lines in `kept`
+    assert host.run(command).text.splitlines() == [compact[1], compact[2], compact[-1]]  # `/wal`, and `kept`
 
 
 @pytest.mark.parametrize(
@@ -329,3 +330,8 @@ def test_a_log_that_cannot_be_opened_is_not_called_damaged(error):
     failure = find_failure("n1", [zap("fatal", "failed to open WAL", error), FAILED])
     assert failure.means
     assert "damaged" not in failure.means
+
+
+def test_only_the_address_of_a_grpc_struct_is_shown():
+    logged = 'failed to connect to {Addr: "10.0.0.1:2379", Attributes: {"<%!p(x)>": "y" }, }. Err: refused'
+    assert format_line(parse(entry(logged))) == 'failed to connect to "10.0.0.1:2379". Err: refused'
