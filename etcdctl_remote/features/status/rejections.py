@@ -32,6 +32,7 @@ _CERTIFICATE_REASON = re.compile(r"certificate: x509: (.*?)(?:: | \(|$)")
 """The reason in the error about a client's certificate, without details such as the time of the attempt."""
 _USER = re.compile(r'username:"([^"]*)"')
 _FIXES = {
+    "private key|PEM data": "etcd cannot load its own certificate{served} with its key: correct those files",
     "remote error|bad record MAC": "that client rejects etcd's certificate{served}: check its CA, and its endpoints' names",
     "certificate": "give that client a valid certificate from a CA that the members trust{trusted}",
     "not look like a TLS": "that client speaks http: give it https endpoints, and etcd's CA",

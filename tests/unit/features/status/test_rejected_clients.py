@@ -48,6 +48,15 @@ BAD_SERVER_CERTIFICATE = event_log(
     999,
     **{"remote-addr": "10.0.0.1:1", "error": "remote error: tls: bad certificate"},
 )
+BAD_OWN_KEY = event_log(
+    EventKind.REJECTED,
+    990,
+    999,
+    **{
+        "remote-addr": "10.0.9.9:1",
+        "error": "tls: found a certificate rather than a key in the PEM for the private key",
+    },
+)
 
 
 def warnings_and_cost(last_task="", **logs):
@@ -84,6 +93,7 @@ def test_one_client_gets_one_line_for_all_members():
     ("log", "words"),
     [
         (BAD_SERVER_CERTIFICATE, "rejects etcd's certificate /ssl/server.pem:"),
+        (BAD_OWN_KEY, "etcd cannot load its own certificate /ssl/server.pem with its key"),
         (rejection_log(990, 999), "a CA that the members trust by --trusted-ca-file in the unit"),
     ],
 )
