@@ -30,10 +30,11 @@ def advise_undoing(member: HostEvidence, working: Sequence[HostEvidence]) -> Fix
     if any(fnmatchcase(name, pattern) for name in (*options, *flags) for pattern in _NEVER_UNDONE):
         return NO_FIX
     places = [*_changed_options(member, options), *_changed_flags(member, flags)]
-    if not places:
-        return NO_FIX
-    undo = by_hand(f"undo the difference in {' and in '.join(places)}")
-    return undo.then(wording_on(member.observed).start_edited(member.node))
+    start = wording_on(member.observed).start_edited(member.node)
+    if places:
+        return by_hand(f"undo the difference in {' and in '.join(places)}").then(start)
+    is_undone = working and not (options or flags) and member.unit.get("NeedDaemonReload") == "yes"
+    return start.which("loads the edited unit") if is_undone else NO_FIX
 
 
 def _changed_options(member: HostEvidence, names: Sequence[str]) -> Iterator[str]:
