@@ -6,6 +6,7 @@ Connections go only to the inventory's hosts. The keys of an attached member are
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
+from concurrent.futures import Future
 from contextlib import ExitStack, suppress
 from dataclasses import replace
 
@@ -83,7 +84,7 @@ def _read_member(subject: Subject) -> MemberFacts:
     system_cas = SYSTEM_CAS if "peer-trusted-ca-file" not in paths and setup.uses_tls_files(Port.PEER) else ()
     paths_to_stat = filter(None, {*paths.values(), *system_cas, setup.config_file})
     reading_host = start_in_background(host_facts.ask, host, setup, sorted(paths_to_stat))
-    reading_log = start_in_background(_read_complaints, host, setup, observed)
+    reading_log = start_in_background(_read_complaints, host, setup, observed, reading_host)
     reading_keys = start_in_background(_read_keys, host, setup, key_paths)
     files = _read_certificates(host, setup, bundle_paths)
     bundles = {path: file.leaves for path, file in files.items() if file.pem}
@@ -124,10 +125,10 @@ def _read_system_cas(host: Host, setup: MemberSetup, bundles: Bundles) -> Bundle
 
 
 def _read_complaints(
-    host: Host, setup: MemberSetup, observed: HostState
+    host: Host, setup: MemberSetup, observed: HostState, reading_host: Future[host_facts.HostFacts]
 ) -> tuple[log_reader.LogComplaint, ...]:
-    """Read the log of an unhealthy member, before our own connections leave lines in it."""
-    if not observed.health.ok:
+    """Read the log of a member that is unhealthy or has a proxy, before our own connections leave lines in it."""
+    if not observed.health.ok or reading_host.result().proxies:
         with suppress(Problem):
             runs = observed.unit.running and not fails_to_start(observed)
             return log_reader.complaints(setup.runner.log(host, LOG_LINES), observed.clock, runs=runs)

@@ -262,8 +262,8 @@ def proxy_fault(hop: Hop) -> Finding | None:
         return None
     place = source.host.proxy_file or "its environment, or systemd's"
     problem = (
-        f"{source.node} sends its connections to peers to the proxy {source.host.proxies[variable]}, which was not "
-        f"tried: {variable} is set in {place}"
+        f"{source.node} sends its connections to peers to the proxy {source.host.proxies[variable]}: "
+        f"{variable} is set in {place}"
     )
     fix = f"remove {variable}, or add the members' addresses to NO_PROXY"
     cause = hop.cause(source, variable, problem.replace("`", "'"), fix, Trait.NEEDS_RESTART)

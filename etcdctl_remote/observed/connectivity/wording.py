@@ -67,7 +67,7 @@ class Connectivity:
         members = filter(None, (self.evidence.members.get(cause.node) for cause in group))
         can_restart = all(member.runs and first.topic != DATA_DIR for member in members)
         node = "" if rest else first.node
-        return first.fix.then(self.wording.restart(node) if can_restart else self.wording.start(node))
+        return first.fix.then(self.wording.restart_edited(node) if can_restart else self.wording.start(node))
 
 
 def _closed_ports(evidence: ConnectionEvidence) -> Finding:

@@ -75,6 +75,13 @@ class Wording:
     def restart(self, node: str = "") -> Fix:
         return on_host(node, "sudo systemctl restart --no-block etcd") if node else run("restart")
 
+    def restart_edited(self, node: str = "") -> Fix:
+        """Restart a member after its unit has changed. The task `restart` reloads by itself."""
+        restart = self.restart(node)
+        return (
+            on_host(node, "sudo systemctl daemon-reload").then(restart) if node and self is OURS else restart
+        )
+
     def stop(self) -> Fix:
         return run("stop")
 

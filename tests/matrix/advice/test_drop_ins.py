@@ -3,6 +3,8 @@
 A *drop-in* is a file that adds lines to a systemd unit. `saved_cluster.restore` gives the lab a running cluster.
 """
 
+import re
+
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute, write
@@ -37,6 +39,45 @@ def test_the_fix_names_the_line(lab3, option):
 
     execute(n2, 'rm "$1"', DROP_IN)
     follow_advice.follow(lab3)  # fails unless the advice of `status` leads to a healthy cluster
+
+
+def test_a_panic_with_a_wal_dir_that_was_removed_is_no_loss(lab3):
+    saved_cluster.restore(lab3)
+    n2 = lab3.node("n2")
+    execute(n2, ADD_DROP_IN, DROP_IN, "Environment=ETCD_WAL_DIR=/var/lib/etcd/wal")
+    until(lambda: "tocommit" in execute(n2, "journalctl -u etcd -o cat"), "a panic")
+    execute(n2, 'systemctl stop etcd; rm "$1"; systemctl daemon-reload', DROP_IN)
+    assert "replace-node" not in drive.run(lab3, "status").out
+    execute(n2, "rm -r /var/lib/etcd/wal")
+    follow_advice.follow(lab3)
+
+
+def test_an_undone_mistake_only_needs_to_be_loaded(lab3):
+    saved_cluster.restore(lab3)
+    n2 = lab3.node("n2")
+    execute(n2, ADD_DROP_IN, DROP_IN, "LimitAS=3G")
+    until(lambda: execute(n2, "systemctl show -P SubState etcd").strip() == "auto-restart", "a failed start")
+    write(n2, DROP_IN, b"[Service]\n")
+    (finding,) = drive.document(lab3, "status")["findings"]
+    assert "which loads the edited unit" in finding["fixes"][0], finding
+    follow_advice.follow(lab3)
+
+
+def test_a_proxy_is_the_one_finding_and_its_fix_reloads_the_unit(lab3):
+    saved_cluster.restore(lab3)
+    n2 = lab3.node("n2")
+    execute(n2, ADD_DROP_IN, DROP_IN, "UnsetEnvironment=\nEnvironment=HTTPS_PROXY=http://127.0.0.1:3999")
+    until(
+        lambda: "prober detected" in execute(n2, "journalctl -u etcd -o cat | grep proxyconnect; :"),
+        "a proxy",
+    )
+    (finding,) = drive.document(lab3, "status")["findings"]
+    assert f"HTTPS_PROXY is set in {DROP_IN}" in finding["problem"], finding
+    assert "Attributes" not in str(finding["evidence"])
+    write(n2, DROP_IN, b"[Service]\n")
+    for command in re.findall("`(sudo [^`]+)`", finding["fixes"][0]):
+        execute(n2, command)
+    until(lambda: drive.document(lab3, "status")["state"] == "healthy", "a healthy cluster", pause=1)
 
 
 def test_no_task_quotes_the_trace_of_a_failing_wrapper(lab3):
