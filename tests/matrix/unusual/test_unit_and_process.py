@@ -42,7 +42,7 @@ def assert_all_name(lab, words, codes):
     assert seen == {command: (code, True) for command, code in codes.items()}
 
 
-def assert_stray_is_named(lab):
+def assert_stray_is_named(lab, status):
     n2 = lab.node("n2")
     stray = execute(n2, BY_HAND, "timeout 200").strip()
     # The shell stands for an etcd that is slow to fail, so that the unit has a process whenever it is observed.
@@ -56,7 +56,7 @@ def assert_stray_is_named(lab):
         "restart -y --node n2": exit_codes.REFUSED,
     }
     assert_all_name(lab, f"process {stray}", codes)
-    assert attached.status(lab)["state"] == "degraded"
+    assert status(lab)["state"] == "degraded"
 
     execute(n2, f"{NO_DROP_IN}; systemctl stop etcd")
     hand_back(lab)
@@ -65,7 +65,7 @@ def assert_stray_is_named(lab):
     stray = execute(n2, BY_HAND, "exec").strip()
     execute(n2, "systemctl start --no-block etcd")
     assert_all_name(lab, f"process {stray}", {"status": 0, "restart -y --node n2": exit_codes.REFUSED})
-    assert attached.status(lab)["state"] == "degraded"
+    assert status(lab)["state"] == "degraded"
     hand_back(lab)
 
 
@@ -92,14 +92,14 @@ def assert_edit_is_tried(lab):
 def test_an_attached_member_with_a_broken_edit_and_then_with_a_stray_etcd(cluster):
     attach_working(cluster, lambda setup: setup, style="flags")
     assert_edit_is_tried(cluster.lab)
-    assert_stray_is_named(cluster.lab)
+    assert_stray_is_named(cluster.lab, attached.status)
 
 
 @pytest.mark.preinstalled
 def test_our_member_with_a_broken_edit_and_then_with_a_stray_etcd(lab3):
     saved_cluster.restore(lab3)
     assert_edit_is_tried(lab3)
-    assert_stray_is_named(lab3)
+    assert_stray_is_named(lab3, lambda lab: drive.document(lab, "status"))
     stray = execute(lab3.node("n2"), BY_HAND, "timeout 200").strip()
     assert_all_name(lab3, f"process {stray}", {f"destroy --confirm {lab3.name}": exit_codes.REFUSED})
     hand_back(lab3)
