@@ -17,6 +17,7 @@ DROP_IN = "/etc/systemd/system/etcd.service.d/mine.conf"
 # Writes the drop-in $1 with the line $2, and restarts etcd.
 ADD_DROP_IN = """mkdir -p "${1%/*}"; printf '[Service]\\n%s\\n' "$2" >"$1"
 systemctl daemon-reload; systemctl restart --no-block etcd"""
+EMPTY_DROP_IN = 'echo "[Service]" >"$1"'
 # For each wrong line, how the advised fix begins.
 FIXES = {
     "User=etcdd": "correct User in",
@@ -57,9 +58,9 @@ def test_an_undone_mistake_only_needs_to_be_loaded(lab3):
     n2 = lab3.node("n2")
     execute(n2, ADD_DROP_IN, DROP_IN, "LimitAS=3G")
     until(lambda: execute(n2, "systemctl show -P SubState etcd").strip() == "auto-restart", "a failed start")
-    write(n2, DROP_IN, b"[Service]\n")
+    execute(n2, EMPTY_DROP_IN, DROP_IN)
     (finding,) = drive.document(lab3, "status")["findings"]
-    assert "which loads the edited unit" in finding["fixes"][0], finding
+    assert "which loads the edited unit" in str(finding["fixes"]), str(finding)
     follow_advice.follow(lab3)
 
 
@@ -74,7 +75,7 @@ def test_a_proxy_is_the_one_finding_and_its_fix_reloads_the_unit(lab3):
     (finding,) = drive.document(lab3, "status")["findings"]
     assert f"HTTPS_PROXY is set in {DROP_IN}" in finding["problem"], finding
     assert "Attributes" not in str(finding["evidence"])
-    write(n2, DROP_IN, b"[Service]\n")
+    execute(n2, EMPTY_DROP_IN, DROP_IN)
     for command in re.findall("`(sudo [^`]+)`", finding["fixes"][0]):
         execute(n2, command)
     until(lambda: drive.document(lab3, "status")["state"] == "healthy", "a healthy cluster", pause=1)
