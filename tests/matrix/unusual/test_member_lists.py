@@ -137,6 +137,8 @@ def test_zombies_on_all_members_are_named_and_their_removal_by_hand_is_survived(
     assert "`recover" in " ".join(attached.status(lab)["advice"])
     # A member crashes at each start, unless it had stored the entry as applied before its first crash.
     recovery = drive.run(lab, "recover", "--node", "n1", "--confirm", lab.name)
+    if "have elected a leader since the plan" in recovery.err:  # they are back, and it says to run it again
+        recovery = drive.run(lab, "recover", "--node", "n1", "--confirm", lab.name)
     if recovery.code:
         command = advised_recovery(recovery.err.rpartition("error")[2])
         assert (recovery.code, "--salvage" in command) == (exit_codes.FAILED, True), recovery
