@@ -29,6 +29,9 @@ RESTORED_TERM = 1
 RECORD_TYPE = 1  # this and the next two are the fields of a record
 RECORD_CHECKSUM = 2
 RECORD_DATA = 3
+MEMBER_CHANGE = 1  # the type of an entry
+REMOVAL = 1  # the type of a member change
+_MEMBER_CHANGE_BEGINS = b"\x08\x01\x10"  # that type, and the tag of the term
 _FRAME = 8  # bytes of the length with which each frame begins
 _SIZE_BITS = (1 << 56) - 1
 """The bits of a frame's length that are the size of its record. The top byte holds the size of any padding."""
@@ -69,6 +72,8 @@ class Tail:
     """The id of the log's cluster. Terms and indexes of different clusters cannot be compared."""
     restored: bool = False
     """Whether the file records a snapshot from before the first election, which only a restore makes."""
+    removed: frozenset[int] = frozenset()
+    """The ids of the members that the file's entries remove."""
 
     def after(self, before: Tail) -> Tail:
         """Return where the log ends, given `before`, the tail of the previous file: at the later of the two ends."""
@@ -94,7 +99,7 @@ class Tail:
 
 @dataclass
 class Reading:
-    """Reads a log file piece by piece. Only the last records, and those with a sector of zeros, are decoded."""
+    """Reads a log file piece by piece. It decodes only the last records, member changes, and what may be torn."""
 
     ended: bool = False
     """Whether the rest of the file can be ignored."""
@@ -109,6 +114,7 @@ class Reading:
     _last_by_type: dict[int, bytes] = field(default_factory=dict)
     """The last record of each type, not counting `_last`."""
     _restored: bool = False
+    _removed: set[int] = field(default_factory=set)
 
     def take(self, data: bytes) -> None:
         self._unread += data
@@ -129,6 +135,8 @@ class Reading:
             is_snapshot = record[_TYPE_BYTE] == SNAPSHOT
             if is_snapshot and number_at(_data_fields(record), 2) == RESTORED_TERM:  # field 2 is its term
                 self._restored = True
+            if record[_TYPE_BYTE] == ENTRY and _MEMBER_CHANGE_BEGINS in record:
+                self._note_removal(_data_fields(record))
             if self._last:
                 self._last_by_type[self._last[_TYPE_BYTE]] = self._last
             self._before_last = self._last
@@ -137,6 +145,11 @@ class Reading:
             self._ends = self._ends + frame_size
             offset += frame_size
         del self._unread[:offset]
+
+    def _note_removal(self, entry: dict[int, int | bytes]) -> None:
+        change = by_number(bytes_at(entry, 4)) if number_at(entry, 1) == MEMBER_CHANGE else {}
+        if number_at(change, 2) == REMOVAL:  # field 2 is its type, and 3 the member
+            self._removed.add(number_at(change, 3))
 
     def _is_torn(self, record: bytes) -> bool:
         """Whether the next record was only partly written: it has a sector of zeros, and a wrong checksum."""
@@ -170,6 +183,7 @@ class Reading:
             has_entries=ENTRY in last_by_type,
             cluster=number_at(metadata, 2),
             restored=self._restored,
+            removed=frozenset(self._removed),
         )
 
 

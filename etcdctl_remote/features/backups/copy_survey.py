@@ -40,7 +40,7 @@ from .newer_records import NewerMembers, newer_records, undecided_nodes
 from .salvage.findings import Examination
 from .salvage.method import Outcome
 from .stored.local_files import explain_errors
-from .surviving_logs import Survivor, read_logs
+from .surviving_logs import Survivor, forced_apart, read_logs
 
 
 @dataclass
@@ -158,7 +158,8 @@ class CopySurvey:
             return replace(copy, history_label=AFTER_LOSS)
         if name in self.newer and self.newer[name].decision is DataDecision.GIVEN_UP:
             return replace(copy, history_label=ENDED)
-        return replace(copy, history_label=name) if describe_split(self.state) else copy
+        is_apart = describe_split(self.state) or name in forced_apart(self.logs)
+        return replace(copy, history_label=name) if is_apart else copy
 
     def _by_log(self, name: str) -> DataCopy:
         """Describe a member by the end of its log, and by what its failed starts have shown."""
@@ -219,9 +220,9 @@ def rank_if_in_doubt(session: Session, state: ClusterState) -> tuple[ClusterStat
 
 
 def _logs_show_loss(cluster: ClusterSpec, state: ClusterState, logs: Mapping[str, Survivor]) -> bool:
-    """Whether members that look sound have started empty, or could outvote one with newer data."""
+    """Whether members that look sound have started empty, are split, or could outvote one with newer data."""
     has_started_empty = not has_start_guard(cluster) and any(not log.had_leader for log in logs.values())
-    return has_started_empty or bool(outvoted_members(cluster, state, logs))
+    return has_started_empty or bool(outvoted_members(cluster, state, logs) or forced_apart(logs))
 
 
 def _with_status(copy: DataCopy, answer: Endpoint, *, serves: bool) -> DataCopy:

@@ -15,7 +15,7 @@ from ...engine.rollout.checks.release import version_of
 from ...engine.session.session import Session
 from ...errors import Failed, Refused, error_text
 from ...etcd.files.wal import FILE_NAME, RESTORED_TERM, Reading, Tail
-from ...observed.state import ClusterState, Data, HostState
+from ...observed.state import ClusterState, Data, HostState, quorum
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host
 from ...values.untrusted import digits, line
@@ -148,6 +148,12 @@ def refuse_unread(state: ClusterState, logs: Mapping[str, Survivor]) -> None:
 def same_cluster(logs: Mapping[str, Survivor], survivor: Survivor) -> dict[str, Survivor]:
     """Return the logs of the same cluster as `survivor`: only those can be compared."""
     return {name: log for name, log in logs.items() if log.tail.cluster == survivor.tail.cluster}
+
+
+def forced_apart(logs: Mapping[str, Survivor]) -> list[str]:
+    """Name the members that have removed a majority without its knowledge, as `--force-new-cluster` does."""
+    unaware = {log.tail.member for log in logs.values() if log.tail.member not in log.tail.removed}
+    return [name for name, log in logs.items() if len(log.tail.removed & unaware) >= quorum(len(logs))]
 
 
 class _EndOfLog(Exception):

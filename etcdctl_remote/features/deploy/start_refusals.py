@@ -16,7 +16,7 @@ from ...plan.step import Plan
 from ...plan.unsafe_starts import hosts_to_start
 from ...values.codes import Coded
 from ..backups.newer_data import outvoted_members
-from ..backups.surviving_logs import read_logs
+from ..backups.surviving_logs import forced_apart, read_logs
 from .empty_members import describe_empty, find_empty_beside_restored
 
 
@@ -35,7 +35,8 @@ def refuse_outvoting(session: Session, state: ClusterState) -> None:
     """Refuse to start a cluster in which a majority with older data could elect a leader, and lose newer writes."""
     if not (is_down(state) and quorum_has_data(session.cluster, state)):
         return
-    outvoted = outvoted_members(session.cluster, state, read_logs(session, state, tell=False))
+    logs = read_logs(session, state, tell=False)
+    outvoted = outvoted_members(session.cluster, state, logs) or forced_apart(logs)
     if not (outvoted or read_strays(session.cluster)):
         return
     from ..backups.copy_survey import rank_if_in_doubt  # noqa: PLC0415 (loads salvage and all backup stores)

@@ -29,7 +29,8 @@ def test_a_split_behind_a_firewall_is_named_first_and_its_advice_keeps_both_side
         "several-clusters" not in drive.run(lab3, "status", "-o", "json").json()["advice_codes"]
     )  # it only lags
     execute(n3, FORCE)
-    drive.put(n1, "/app/majority", "kept")
+    for _ in range(20):  # the majority's log gets the longer one, so that its length shows no split
+        drive.put(n1, "/app/majority", "kept")
     drive.put(n3, "/app/forced", "kept")
 
     status = drive.run(lab3, "status", "-o", "json").json()
@@ -40,7 +41,9 @@ def test_a_split_behind_a_firewall_is_named_first_and_its_advice_keeps_both_side
 
     drive.must(lab3, "stop", "--confirm", lab3.name)
     execute(n3, FIREWALL, "-D")
-    print(drive.run(lab3, "status"))
+    advice = " ".join(drive.run(lab3, "status", "-o", "json").json()["advice"])
+    assert "`recover --node n3" in advice
+    assert "`start" not in advice
     start = drive.run(lab3, "start", "--dry-run")
     assert (start.code, "recover" in start.err) == (exit_codes.REFUSED, True), start
     output = drive.must(lab3, "recover", "--node", "n1", "--confirm", lab3.name).err

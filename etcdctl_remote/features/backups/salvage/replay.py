@@ -42,9 +42,7 @@ _REPLAYING_MEMBER = member_id(["unix://peer:0"], "salvage")
 _ABSENT_MEMBER = member_id(["unix://absent:0"], "salvage")
 _MEMBERS = (_REPLAYING_MEMBER, _ABSENT_MEMBER)
 _TERM = 1
-_REQUEST = 0  # this and the next are the types of a raft entry
-_MEMBER_CHANGE = 1
-_REMOVE = 1  # the type of a ConfChange that removes a member
+_REQUEST = 0  # the type of a raft entry
 
 
 def write_base(base: Base, folder: Path) -> None:
@@ -75,7 +73,7 @@ def _records(requests: Iterable[bytes]) -> Iterator[tuple[int, bytes]]:
     yield wal.CRC, b""
     yield wal.METADATA, protobuf.message({1: _REPLAYING_MEMBER, 2: cluster_id(_MEMBERS)})
     yield wal.SNAPSHOT, protobuf.message({1: index, 2: _TERM, 3: voters})  # index, term, members
-    removal = (_MEMBER_CHANGE, protobuf.message({1: 0, 2: _REMOVE, 3: _REPLAYING_MEMBER}))  # id, type, member
+    removal = (wal.MEMBER_CHANGE, protobuf.message({1: 0, 2: wal.REMOVAL, 3: _REPLAYING_MEMBER}))
     entries = ((_REQUEST, request) for request in requests)
     for kind, data in chain(entries, [removal]):
         index += 1

@@ -24,7 +24,7 @@ from etcdctl_remote.etcd.files import wal
 from etcdctl_remote.etcd.files.wal import MAX_FILE_BYTES, HardState, Reading, Tail, crc32c
 from tests.shells import runs, sh
 from tests.unit.observed.bolt import PAGE, database
-from tests.unit.observed.wal_records import MEMBER, Log
+from tests.unit.observed.wal_records import MEMBER, Log, message
 from tests.waiting import PATIENCE
 
 
@@ -63,6 +63,14 @@ def test_tail_includes_uncommitted_entries() -> None:
         cluster=1 << 63,  # the cluster ID that `Log` writes
     )
     assert tail(log.text) == tail(log.file), "the reserved zeros make no difference"
+
+
+def test_tail_names_the_removed_members_but_no_value_that_looks_like_a_removal() -> None:
+    removal_of_7 = message(0, wal.REMOVAL, 7)
+    log = log_with_entries().promotion(term=2, index=6)
+    log.add(wal.ENTRY, message(wal.MEMBER_CHANGE, 2, 7, removal_of_7))
+    log.entry(term=2, index=8, data=message(wal.MEMBER_CHANGE, 2, 8, message(0, wal.REMOVAL, 9)))
+    assert tail(log.file).removed == {7}
 
 
 def test_appended_commit_records_are_read_back_as_valid_records() -> None:
