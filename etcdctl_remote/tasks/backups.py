@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import sys
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -26,12 +27,9 @@ from .runner.running import (
 )
 
 if TYPE_CHECKING:
-    from ..engine.session.consent import Consent
-    from ..engine.session.session import Session
     from ..engine.session.user_interface import UserInterface
     from ..features.backups.publish import SavedBackup
     from ..features.backups.save import BackupRequest
-    from ..plan.step import Plan
 
 
 @changing_without_question
@@ -273,9 +271,7 @@ def backup_schedule(
         _show(inventory, output)
         return
 
-    def set_timers(session: Session, consent: Consent) -> Plan:
-        return set_schedule(session, consent, False if remove else request)
-
+    set_timers = functools.partial(set_schedule, request=False if remove else request)
     on_success = (
         "the timers are removed; existing backups stay"
         if remove

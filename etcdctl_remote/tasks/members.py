@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import functools
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from invoke.context import Context
 from invoke.exceptions import Exit
@@ -13,11 +12,6 @@ from ..engine.session.task_policy import ClientUpdate, TaskPolicy, upkeep_policy
 from ..values.ending import Ending
 from .runner.flags import choose_inventory, command, helps, name_or_node
 from .runner.running import ChangeFlags, changing, look, run_and_report, screen
-
-if TYPE_CHECKING:
-    from ..engine.session.consent import Consent
-    from ..engine.session.session import Session
-    from ..plan.step import Plan
 
 
 def _member_change(task: str, ending: Ending, leaving: str = "") -> TaskPolicy:
@@ -192,15 +186,11 @@ def readdress(context: Context, flags: ChangeFlags, name: str = "", address: str
     Example: `etcdctl-remote readdress --name n2 --address 10.0.1.12`
     """
     from ..features.members import arguments
+    from ..features.members.readdress import readdress as operation
     from ..features.recovery.hints import hint_on_lost_host
 
     arguments.readdress(choose_inventory(flags.inventory), name, address)  # checks the flags
-
-    def move_members(session: Session, consent: Consent) -> Plan:
-        from ..features.members.readdress import readdress
-
-        return readdress(session, consent, name, address)
-
+    move_members = functools.partial(operation, name=name, address=address)
     journal_flags = {"name": name, "address": address}
     on_success = (
         "every moved member is healthy at its new address and connected to the others. "

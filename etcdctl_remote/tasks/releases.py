@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-from typing import TYPE_CHECKING
 
 from invoke.context import Context
 
@@ -12,11 +11,6 @@ from ..errors import UsageError
 from ..values.ending import Ending
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import ChangeFlags, changing, look, run_and_report, screen
-
-if TYPE_CHECKING:
-    from ..engine.session.consent import Consent
-    from ..engine.session.session import Session
-    from ..plan.step import Plan
 
 
 @command
@@ -90,17 +84,13 @@ def downgrade(context: Context, flags: ChangeFlags, to: str = "") -> None:
 
     Example: `etcdctl-remote downgrade --to 3.5`
     """
+    from ..features.releases.downgrade import downgrade as operation
     from ..features.releases.upgrade_path import parse_downgrade_target, parse_upgrade_target
 
     if not to:
         raise UsageError("downgrade needs a version", "give --to X.Y, or --to X.Y.Z for an older patch")
     is_exact = to.count(".") == 2  # X.Y.Z, which is parsed like an upgrade's target; otherwise X.Y
     target = parse_upgrade_target(to) if is_exact else parse_downgrade_target(to)
-
-    def downgrade_members(session: Session, consent: Consent) -> Plan:
-        from ..features.releases.downgrade import downgrade as operation
-
-        return operation(session, consent, target, exact=is_exact)
-
+    downgrade_members = functools.partial(operation, newest=target, exact=is_exact)
     policy = TaskPolicy("downgrade", clients=None, ending=Ending.of("downgrade", to=to))
     run_and_report(policy, downgrade_members, flags, "done. Next: `backup`", journal_flags={"to": to})
