@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import shlex
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -13,6 +12,7 @@ from invoke.context import Context
 from ..engine.session.cache import work_folder
 from ..engine.session.task_policy import rebuild_policy, upkeep_policy
 from ..errors import UsageError
+from ..values.commands import TaskCall
 from ..values.ending import Ending
 from .runner.allow import parse_allowed
 from .runner.flags import choose_inventory, command, helps
@@ -109,13 +109,7 @@ def _use(**flags: bool | list[str]) -> BackupUse:
     """Spell out the flags that advice must repeat with another backup."""
     from ..features.backups.latest_doubts import BackupUse
 
-    words = []
-    for name, value in flags.items():
-        if isinstance(value, list):
-            words += [f"--{name} {shlex.quote(each)}" for each in value]
-        elif value:
-            words.append(f"--{name}")
-    return BackupUse(" ".join(words))
+    return BackupUse(str(TaskCall.of("", **flags)))  # without a task's name
 
 
 def _restore(flags: ChangeFlags, source: str, *, foreign: bool, outdated: bool, unshared: bool) -> None:
