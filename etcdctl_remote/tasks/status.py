@@ -357,8 +357,6 @@ def usage(
 
     Example: `etcdctl-remote usage --prefix /registry/ --depth 1`
     """
-    from dataclasses import replace
-
     from ..desired.inventory.reader import load
     from ..engine.session.cache import work_folder
     from ..features.status.usage import usage as operation
