@@ -128,15 +128,13 @@ class Passphrase:
             return self._from_descriptor(int(argument), purpose)
         if self.ask is None:
             raise UsageError(
-                f"the {self.noun} {purpose} is required, but there is no terminal to ask for it", self._hint()
+                f"the {self.noun} {purpose} is required, but there is no terminal to ask for it",
+                f"run the task from a terminal, or choose another source with {self.by}: env:NAME or fd:NUMBER",
             )
         typed = self.ask(f"{'New passphrase' if new else self.noun.capitalize()} {purpose}")
         if new and self.ask(f"Repeat the new passphrase {purpose}") != typed:
             raise UsageError.unchanged("the two passphrases differ", "run the task again")
         return typed
-
-    def _hint(self) -> str:
-        return f"run the task from a terminal, or choose another source with {self.by}: env:NAME or fd:NUMBER"
 
     def _from_descriptor(self, number: int, purpose: str) -> Secret:
         content = b""
