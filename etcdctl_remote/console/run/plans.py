@@ -158,10 +158,8 @@ def losses(plan: Plan) -> list[str]:
     destruction_last = sorted(plan.dangers, key=lambda danger: danger.code is Purpose.DESTROYS)
     lines: list[str] = []
     for loss in (*severe, *standalone, *destruction_last):
-        if restatements := [note.text for note in notes if note.restates == loss]:
-            lines += restatements
-        else:
-            lines.append(loss)
+        restatements = [note.text for note in notes if note.restates == loss]
+        lines += restatements or [loss]
     return list(dict.fromkeys(lines))
 
 
