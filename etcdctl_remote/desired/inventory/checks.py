@@ -301,14 +301,13 @@ def _whole_number(value: object, unit: str = "") -> int:
 
 def _pki_errors(pki: Mapping[str, object]) -> Iterator[InventoryFault]:
     """List contradictions under `pki`. Values of the wrong type are left to the schema."""
-    ca_key = pki.get("ca_key")
+    ca_key = mapping(pki, "ca_key")
     external = pki.get("external")
-    if isinstance(ca_key, Mapping):
-        yield from _ca_key(ca_key)
+    yield from _ca_key(ca_key)
     if not isinstance(external, Mapping):
         return
     yield from _external(external, separate_peer_ca=pki.get("peer_ca", "separate") == "separate")
-    if isinstance(ca_key, Mapping) and ca_key.get("protect", "none") != "none":
+    if ca_key.get("protect", "none") != "none":
         text = "with `external` there is no CA key on this computer to protect; remove one of the two"
         yield InventoryFault(("pki", "ca_key", "protect"), text, key=True)
 
