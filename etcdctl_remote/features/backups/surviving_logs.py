@@ -15,6 +15,7 @@ from ...engine.rollout.checks.release import version_of
 from ...engine.session.session import Session
 from ...errors import Failed, Refused, error_text
 from ...etcd.files.wal import FILE_NAME, RESTORED_TERM, Reading, Tail
+from ...observed.host.unit_state import UnitConfig
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host
@@ -67,7 +68,7 @@ def read_logs(session: Session, state: ClusterState, *, tell: bool = True) -> Ma
     with_data = [name for name, host in state.hosts.items() if host.data is Data.MEMBER and host.installed]
     answers = session.fleet.spread(
         {name: session.fleet.hosts[name] for name in with_data},
-        lambda host: _read_log(host, state.hosts[host.name]),
+        lambda host: _read_log(host, state.installed[host.name]),
     )
     for name, answer in answers.items():
         if tell and isinstance(answer, Exception):
@@ -160,14 +161,12 @@ class _EndOfLog(Exception):
     """Stops the transfer of a log file: the rest is empty, or the header is too long."""
 
 
-def _read_log(host: Host, state: HostState) -> Survivor:
+def _read_log(host: Host, config: UnitConfig) -> Survivor:
     """Read the last file of a log. If it has no entry yet, also read the file before it."""
-    data_dir = state.installed.data if state.installed else ""
-    wal_dir = state.installed.wal if state.installed else ""
-    last = _read_log_file(host, data_dir, wal_dir, back=0)
+    last = _read_log_file(host, config, back=0)
     if last is None:
-        raise Failed(f"{host.name}: there is no log in {wal_dir or data_dir}", "check that directory")
-    before = None if last.tail.has_entries else _read_log_file(host, data_dir, wal_dir, back=1)
+        raise _bad_log(host, f"there is no log in {config.wal or config.data}")
+    before = None if last.tail.has_entries else _read_log_file(host, config, back=1)
     return replace(last, tail=last.tail.after(before.tail)) if before else last
 
 
@@ -196,14 +195,14 @@ class _LogReceiver:
         return self.head.count(b"\n") >= 2
 
 
-def _read_log_file(host: Host, data_dir: str, wal_dir: str, back: int) -> Survivor | None:
+def _read_log_file(host: Host, config: UnitConfig, back: int) -> Survivor | None:
     """Read the log file that is `back` files before the last; None if there is no such file."""
-    log_dir = Layout(data=data_dir, wal=wal_dir).wal_dir
+    log_dir = Layout(data=config.data, wal=config.wal).wal_dir
     receiver = _LogReceiver()
     errors = ErrorTail()
     command = Command(
         scripts.load("backups/restore/send_log"),
-        (data_dir, wal_dir, str(back)),
+        (config.data, config.wal, str(back)),
         about=f"read the end of the log in {log_dir}",
         writes=False,
     )
@@ -211,9 +210,7 @@ def _read_log_file(host: Host, data_dir: str, wal_dir: str, back: int) -> Surviv
     with suppress(_EndOfLog):
         exit_code = host.stream(command, None, receiver.take, errors.take)
     if exit_code:
-        raise Failed(
-            f"{host.name}: the log in {log_dir} cannot be read: {line(errors)}", "check that directory"
-        )
+        raise _bad_log(host, f"the log in {log_dir} cannot be read: {line(errors)}")
     if not receiver.head:
         return None
     try:
@@ -221,12 +218,12 @@ def _read_log_file(host: Host, data_dir: str, wal_dir: str, back: int) -> Surviv
         modified_seconds, size = map(digits, time_and_size.split())
         when = datetime.fromtimestamp(modified_seconds, UTC)
     except (ValueError, OverflowError, OSError) as error:
-        raise Failed(
-            f"{host.name}: the log in {log_dir} cannot be read: unexpected output from the host",
-            "check that directory",
-        ) from error
+        problem = f"the log in {log_dir} cannot be read: unexpected output from the host"
+        raise _bad_log(host, problem) from error
     if not FILE_NAME.fullmatch(name):
-        raise Failed(
-            f"{host.name}: {line(name, 100)} in {log_dir} is not an etcd log file", "check that directory"
-        )
+        raise _bad_log(host, f"{line(name, 100)} in {log_dir} is not an etcd log file")
     return Survivor(host.name, receiver.reading.tail, last_file_name=name, written=when, database_bytes=size)
+
+
+def _bad_log(host: Host, problem: str) -> Failed:
+    return Failed(f"{host.name}: {problem}", "check that directory")
