@@ -6,7 +6,7 @@ must not be reported as lost. So the host also reports the directories in the in
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 
@@ -57,9 +57,7 @@ def find_real_data(
     if not locations or locations[0].holds_member(marked):
         return None, None
     in_unit, *others = locations
-    place = next(
-        (other for other in others if other.holds_member(marked) and _are_valid(other.data, other.wal)), None
-    )
+    place = next(_with_member(others, marked), None)
     if place is None:
         return None, None
     wrong_paths = " and ".join(untrusted.clean(path) for path in (in_unit.data, in_unit.wal) if path)
@@ -71,16 +69,13 @@ def former_directories(locations: Sequence[DataLocation], marked: tuple[int, int
     if not locations or not locations[0].holds_member(marked):
         return ()
     in_unit, *others = locations
-    paths: list[str] = []
-    for other in others:
-        if (
-            other.ids
-            and other.ids == in_unit.ids
-            and other.holds_member(marked)
-            and _are_valid(other.data, other.wal)
-        ):
-            paths += (other.data, other.wal)
+    older = (other for other in _with_member(others, marked) if other.ids and other.ids == in_unit.ids)
+    paths = (path for other in older for path in (other.data, other.wal))
     return tuple(path for path in dict.fromkeys(paths) if path not in ("", in_unit.data, in_unit.wal))
+
+
+def _with_member(others: Sequence[DataLocation], marked: tuple[int, int] | None) -> Iterator[DataLocation]:
+    return (other for other in others if other.holds_member(marked) and _are_valid(other.data, other.wal))
 
 
 def directory(host: HostState, path: str) -> PathState | None:
