@@ -179,14 +179,13 @@ def _read_sum_beside(path: Path) -> str | None:
 
 
 def _get_expected_sum(release: ReleaseSpec, version: Version, arch: str, path: Path, say: Say) -> str:
-    return names.pinned_checksum(release, version, arch) or _get_published_sum(release, version, path, say)
+    """Get the inventory's checksum, or else the mirror's.
 
-
-def _get_published_sum(release: ReleaseSpec, version: Version, path: Path, say: Say) -> str:
-    """Get the checksum from the mirror each time: an attacker who changes a cached archive can change its sums too.
-
+    The mirror is asked each time: an attacker who changes a cached archive can change its sums too.
     Without a network, use the cached checksum and say so.
     """
+    if pinned := names.pinned_checksum(release, version, arch):
+        return pinned
     cached_sum = _read_sum_beside(path) if path.exists() else None
     url = names.sums_url(release, version)
     if not url.startswith("https://"):
