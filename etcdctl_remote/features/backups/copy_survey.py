@@ -61,7 +61,7 @@ class CopySurvey:
         copies = [
             *map(self._member, with_remains(self.state)),
             *self._backups,
-            *map(self._stray, self.strays),
+            *map(self._of_folder, self.strays),
         ]
         copies += list(self._moved_aside(copies))
         ranking = rank(copies, self._last_cluster_id())
@@ -118,11 +118,14 @@ class CopySurvey:
         folders = chain.from_iterable(self._folders.values()) if records else ()
         return [folder for folder in folders if folder.stray in records]
 
-    def _stray(self, folder: MovedFolder) -> DataCopy:
-        """Examine a stray directory, whatever its date: a start with the older data makes that look more recent."""
-        copy = DataCopy(str(folder), CopyKind.STRAY, "not examined", written=folder.written, usable=False)
-        copy = self._with_files(copy, folder.node, (folder.path, folder.wal))
-        return replace(copy, condition=f"in {folder.path}, {copy.condition}")
+    def _of_folder(self, folder: MovedFolder, *, examine: bool = True) -> DataCopy:
+        """Describe a folder. A stray one is always examined: a start with the older data makes that look more recent."""
+        kind = CopyKind.STRAY if folder.stray else CopyKind.MOVED_ASIDE
+        copy = DataCopy(str(folder), kind, "not examined", written=folder.written, usable=False)
+        if examine:
+            copy = self._with_files(copy, folder.node, (folder.path, folder.wal))
+        place = f"in {folder.path}" if folder.stray else "moved aside"
+        return replace(copy, condition=f"{place}, {copy.condition}")
 
     def _moved_aside(self, others: list[DataCopy]) -> Iterator[DataCopy]:
         """List the moved-aside folders. Examine a host's last one, if it was written after all `others`."""
@@ -131,13 +134,8 @@ class CopySurvey:
         for of_host in self._folders.values():
             folders = [folder for folder in of_host if not folder.stray]
             for moved in folders:
-                copy = DataCopy(
-                    str(moved), CopyKind.MOVED_ASIDE, "not examined", written=moved.written, usable=False
-                )
-                is_hosts_newest = moved is folders[0]
-                if is_hosts_newest and moved.written and all(moved.written > date for date in dates):
-                    copy = self._with_files(copy, moved.node, (moved.path, moved.wal))
-                yield replace(copy, condition=f"moved aside, {copy.condition}")
+                is_latest = moved.written is not None and all(moved.written > date for date in dates)
+                yield self._of_folder(moved, examine=moved is folders[0] and is_latest)
 
     def _last_cluster_id(self) -> int:
         marked_ids = [host.marker.cluster_id for host in self.state.hosts.values() if host.marker]
