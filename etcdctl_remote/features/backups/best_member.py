@@ -28,10 +28,8 @@ def choose_member(survey: CopySurvey, request: SalvageRequest) -> DataCopy:
         message = f"{request.node} has no readable data" if request.node else "no host has any usable data"
         raise Refused.unchanged(message, advise_rebuild(ranking) or RESTORE.remark("to restore a backup"))
     if not request.node:
-        unexamined = {
-            copy.name: survey.state.hosts[copy.name] for copy in members if copy.name not in survey.examined
-        }
-        refuse_unread(replace(survey.state, hosts=unexamined), survey.logs)
+        unexamined = (copy.name for copy in members if copy.name not in survey.examined)
+        refuse_unread(survey.state.among(unexamined), survey.logs)
     # A history is a group of copies with a common past. After a split or a loss of data there are several.
     best_members = [history.usable_members[0] for history in ranking.candidates if history.usable_members]
     if len(best_members) > 1 and not request.node:

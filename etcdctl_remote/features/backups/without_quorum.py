@@ -44,8 +44,7 @@ def save_from_remains(
 ) -> DownloadedSnapshot:
     """Save the best member's data. If its files are damaged, or turn out to be, salvage what can be read of them."""
     if request.node:
-        hosts = {name: host for name, host in state.hosts.items() if name == request.node}
-        state = replace(state, hosts=hosts)
+        state = state.among(state.hosts.keys() & {request.node})
     with work_folder() as folder:
         survey = CopySurvey(session, state, read_logs(session, state), folder)
         members = members_by_log(survey.ranking.copies)

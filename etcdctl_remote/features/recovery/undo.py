@@ -191,8 +191,7 @@ def old_members(
     members = {
         name: old for name, old in moved_aside.items() if old.had_data and old.cluster_id == commonest_id
     }
-    hosts = resume.with_old_data(state, note, members).hosts
-    return replace(state, hosts={name: hosts[name] for name in members})
+    return resume.with_old_data(state, note, members).among(members)
 
 
 def plan(job: Rebuild, old_state: ClusterState, best: Survivor) -> Plan:
