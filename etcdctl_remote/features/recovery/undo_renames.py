@@ -106,9 +106,12 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
     moved_aside = installation.moved_aside(note, state)
     _refuse_without_old_data(cluster, state, note, moved_aside)
     _refuse_losing_quorum(cluster, state, note, moved_aside)
-    renames = tuple(_rename_stages(installation, state, note, at)) if moved_aside else ()
-    stages = (*renames, installation.mark_serving(replace(note, renaming_back=True)))
+    title = f"undo {note} in {cluster.name}"
+    mark_serving = installation.mark_serving(replace(note, renaming_back=True))
     undoes = f"this undoes {restore_state.describe_run(note, at)}"
+    if not moved_aside:
+        return Plan(title, (mark_serving,), (undoes, nothing_to_move), caveat=caveat).as_outline()
+    stages = (*_rename_stages(installation, state, note, at), mark_serving)
     danger = Danger(
         Purpose.LOSES_WRITES, f"all data written to {cluster.name} since that restore will be lost"
     )
@@ -118,13 +121,7 @@ def plan(installation: Installation, state: ClusterState, at: datetime) -> Plan:
         f"{data_dir}/{ASIDE}.{_undone_stamp(at)}",
         *revisions.restart_notes(cluster),
     )
-    return Plan(
-        f"undo {note} in {cluster.name}",
-        stages,
-        (undoes, *notes) if moved_aside else (undoes, nothing_to_move),
-        dangers=(danger,) if moved_aside else (),
-        caveat="" if moved_aside else caveat,
-    ).as_outline()
+    return Plan(title, stages, (undoes, *notes), dangers=(danger,)).as_outline()
 
 
 def _rename_stages(
