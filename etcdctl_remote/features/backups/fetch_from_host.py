@@ -87,13 +87,10 @@ def _is_local_file(cluster: ClusterSpec, text: str) -> bool:
     return any(os.path.isfile(folder / text) for folder in (Path(), *stores))  # noqa: PTH113 (it never raises)
 
 
-def local_snapshot(session: Session, chosen: ChosenBackup, *, dry_run: bool = False) -> FetchedBackup:
-    """Return the backup as a snapshot on this computer."""
-    return _fetch(session, chosen, dry_run=dry_run) if isinstance(chosen, HostCopy) else chosen
-
-
-def _fetch(session: Session, copy: HostCopy, *, dry_run: bool) -> FetchedBackup:
-    """Make a checked snapshot of a host's copy. An unknown name is answered with the names that the host has."""
+def local_snapshot(session: Session, copy: ChosenBackup, *, dry_run: bool = False) -> FetchedBackup:
+    """Return the backup as a checked snapshot on this computer. An unknown name is answered with those the host has."""
+    if not isinstance(copy, HostCopy):
+        return copy
     if copy.node not in session.fleet.hosts:
         raise mark_unchanged(session.unreachable[copy.node])
     host = session.fleet.hosts[copy.node]
