@@ -92,7 +92,8 @@ def _rebuild_old_data(
     session: Session, consent: Consent, job: Rebuild, old_state: ClusterState, pause: Pause
 ) -> Plan:
     """Restore the old data with higher revisions. Where that is of no use or fails, rename it back."""
-    fall_back_to_renames = partial(_fall_back_to_renames, consent, job, pause)
+    check = partial(_check_old_keys, job, pause)
+    fall_back_to_renames = partial(undo_by_renames, job.installation.session, consent, check_old_keys=check)
     if not (revisions.can_raise(job.cluster.version) or _old_data_needs_edits(job, pause)):
         return fall_back_to_renames(why="")
     logs = read_logs(session, old_state)
@@ -233,11 +234,6 @@ def _switch(job: Rebuild) -> tuple[Stage, ...]:
         *rebuild.start(job),
         job.installation.mark_serving(note),
     )
-
-
-def _fall_back_to_renames(consent: Consent, job: Rebuild, pause: Pause, why: str) -> Plan:
-    """Move the old data back unchanged. `why` says why it could not be rebuilt; empty if that was not tried."""
-    return undo_by_renames(job.installation.session, consent, why, partial(_check_old_keys, job, pause, why))
 
 
 def _check_old_keys(job: Rebuild, pause: Pause, why: str) -> Plan:

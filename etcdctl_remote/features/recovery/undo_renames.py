@@ -40,14 +40,14 @@ SAME_DATA = "this run has replaced no data"
 
 
 def undo_by_renames(
-    session: Session, consent: Consent, why: str, check_old_keys: Callable[[], Plan] = lambda: Plan("")
+    session: Session, consent: Consent, why: str, check_old_keys: Callable[[str], Plan] = lambda why: Plan("")
 ) -> Plan:
     """Put the old directories back and start their members. `why` says what failed, if a rebuild was tried first.
 
     The refusals that nothing can mend come first: the advice of the others, such as to remove a member, must not be in vain.
     """
     installation, state = installation_of(session).for_rebuild()
-    undo_plan = plan(installation, state, datetime.now(UTC)).then(check_old_keys())
+    undo_plan = plan(installation, state, datetime.now(UTC)).then(check_old_keys(why))
     other_members.refuse_running(installation, state)
     if why:
         note = f"the previous data could not be rebuilt, so it is moved back as it is: {why}"
