@@ -108,7 +108,7 @@ def test_three_hosts_with_different_first_identities_become_one_cluster_with_all
         (advice,) = attached.status(lab)["advice"]
         assert "the data of n2 and n3, which no task replaces or saves" in advice
 
-        (aside,) = re.findall(r"rename member in its data directory to (\S+);", advice)
+        (aside,) = re.findall(r"rename member in its data directory to (\S+)\. ", advice)
         for node in (second, third):
             execute(node, 'systemctl stop etcd; cd /var/lib/etcd/default && mv member "$1"', aside)
         restore_keys, recover = re.findall("`(.+?)`", advice)
