@@ -12,7 +12,7 @@ from ...observed.diagnosis.remedies import RESTORE
 from ...values.codes import Coded
 from ...values.fix import steps, when
 from .copy_survey import CopySurvey
-from .damaged_members import SalvageRequest
+from .damaged_members import OtherCopies, SalvageRequest
 from .newer_data import outvoted_members
 from .salvage.salvage import PARTIAL, nothing_to_salvage_error
 from .surviving_logs import Survivor, furthest, keep_agreeing_logs, refuse_unread
@@ -63,6 +63,11 @@ def agreeing_log(survey: CopySurvey, best: DataCopy) -> Survivor:
     outvoted = outvoted_members(survey.session.cluster, survey.state, survey.logs)
     logs = {name: survey.logs[name] for name in sound if best.name not in outvoted or name in outvoted}
     return furthest(keep_agreeing_logs(survey.session, survey.state, logs))
+
+
+def evidence_for(survey: CopySurvey, member: DataCopy) -> OtherCopies:
+    proven_revision = max(copy.proven_revision for copy in survey.ranking.history_of(member))
+    return OtherCopies(survey.examined, proven_revision)
 
 
 def newer_backup(ranking: CopyRanking, member: DataCopy, revision: int | None = None) -> DataCopy | None:

@@ -6,7 +6,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from ...desired.etcd import versions
 from ...desired.inventory.abilities import has_programs
@@ -17,7 +16,6 @@ from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
 from ...errors import Refused
 from ...etcd.files.wal_entries import MemberLog
-from ...observed.data.copies import DataCopy
 from ...observed.data.v2_store import is_v2_on
 from ...observed.state import ClusterState, quorum
 from .drill import DrillSite
@@ -30,9 +28,6 @@ from .salvage.salvage import Salvaged, TemporaryEtcd, describe, salvage
 from .stored.local_files import explain_errors
 from .surviving_logs import version_on
 
-if TYPE_CHECKING:
-    from .copy_survey import CopySurvey
-
 
 @dataclass(frozen=True)
 class SalvageRequest:
@@ -41,6 +36,15 @@ class SalvageRequest:
     node: str = ""
     partial: bool = False
     dry_run: bool = False
+
+
+@dataclass(frozen=True)
+class OtherCopies:
+    """What a survey of all copies has found."""
+
+    examined: Mapping[str, Examination]
+    proven_revision: int
+    """The highest revision that any copy of the member's history surely has."""
 
 
 @dataclass(frozen=True)
@@ -54,15 +58,13 @@ class SalvagedMember:
 
 
 def salvage_member(
-    session: Session, survey: CopySurvey, member: DataCopy, request: SalvageRequest
+    session: Session, state: ClusterState, folder: Path, request: SalvageRequest, evidence: OtherCopies
 ) -> SalvagedMember:
-    """Make a snapshot of a member's files, and say what it lacks."""
-    node = member.name
-    state = survey.state
-    folder = survey.folder
+    """Make a snapshot of the files of `request.node`, and say what it lacks."""
+    node = request.node
     with explain_errors(f"{folder}: the copy cannot be made"):
         config = state.installed[node]
-        findings = survey.examined.get(node) or examine_files(
+        findings = evidence.examined.get(node) or examine_files(
             session, node, (config.data, config.wal), folder / node
         )
         for sentence in describe(findings):
@@ -72,10 +74,9 @@ def salvage_member(
         salvaged = salvage(
             findings, findings.method(partial=request.partial), etcd, folder, partial(single_stage, session)
         )
-    had_all_writes = has_every_write(findings, {**survey.examined, node: findings})
+    had_all_writes = has_every_write(findings, {**evidence.examined, node: findings})
     salvaged = replace(salvaged, had_all_writes=had_all_writes)
-    proven_revision = max(copy.proven_revision for copy in survey.ranking.history_of(member))
-    if salvaged.outcome is Outcome.EVERYTHING and proven_revision > salvaged.proof.content.revision:
+    if salvaged.outcome is Outcome.EVERYTHING and evidence.proven_revision > salvaged.proof.content.revision:
         salvaged = replace(salvaged, outcome=Outcome.EARLIER_STATE)  # the files are sound, but old
     if is_v2_on(session.cluster, state.hosts.values()):  # damaged files may no longer show such keys
         salvaged = replace(salvaged, lacks_v2_keys=True)

@@ -25,7 +25,7 @@ from ...plan.steps import snapshot
 from ..compare.compare import compare_files
 from ..compare.comparison import Comparison
 from ..compare.differences import History
-from .best_member import choose_member
+from .best_member import choose_member, evidence_for
 from .copy_survey import CopySurvey
 from .damaged_members import SalvageRequest, salvage_member
 from .salvage.salvage import NothingTrue
@@ -66,7 +66,8 @@ def save_from_remains(
 
 def _salvage(survey: CopySurvey, path: Path, request: SalvageRequest) -> DownloadedSnapshot:
     best = choose_member(survey, request)
-    member = salvage_member(survey.session, survey, best, request)
+    request = replace(request, node=best.name)
+    member = salvage_member(survey.session, survey.state, survey.folder, request, evidence_for(survey, best))
     member.result.path.replace(path)
     why = (
         f"{member.result.amount} were salvaged from the damaged files of {member.node}. {member.result.loss}"

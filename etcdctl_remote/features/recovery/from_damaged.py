@@ -23,6 +23,7 @@ from ...observed.diagnosis.remedies import wording_of
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
 from ...values.dangers import Danger, Purpose
+from ..backups.best_member import evidence_for
 from ..backups.copy_survey import CopySurvey
 from ..backups.damaged_members import SalvagedMember, SalvageRequest, salvage_member
 from ..patroni import old_keys
@@ -40,8 +41,10 @@ def salvage_for_rebuild(
     """Salvage a member, and describe the cluster that is built from it."""
     cluster = installation.cluster
     state = survey.state
+    folder = survey.folder
     _refuse_running(installation, state, best.name)
-    member = salvage_member(installation.session, survey, best, request)
+    request_for_best = replace(request, node=best.name)
+    member = salvage_member(installation.session, state, folder, request_for_best, evidence_for(survey, best))
     snapshot = member.result.path
     refuse_newer_data(cluster, state, member.node, member.version.minor)
     refuse_beyond_quota(cluster, member.node, snapshot.stat().st_size)
@@ -54,7 +57,7 @@ def salvage_for_rebuild(
         command=revisions.restore_command_with_bump(cluster, state, member.result.proof.content.revision, at),
         at=at,
         origin=SALVAGED,
-        pause=Pause(old_keys.read_from_file(snapshot), present_scopes={}, folder=survey.folder),
+        pause=Pause(old_keys.read_from_file(snapshot), present_scopes={}, folder=folder),
     )
     return job, member
 

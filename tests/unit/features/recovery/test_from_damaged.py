@@ -18,11 +18,11 @@ from etcdctl_remote.features.recovery import from_damaged
 from tests.simulation.rebuilds import WORLDS, Operator, new_operator
 
 
-def simulated_salvage(session, survey, member, request):
+def simulated_salvage(session, state, folder, request, evidence):
     """Return a snapshot of n1's keys. The additional key `salvaged` shows that a cluster was built from it."""
-    path = survey.folder / "salvaged.db"
+    path = folder / "salvaged.db"
     path.touch()
-    _, keys = session.world.data_at("n1", survey.state.installed["n1"].data)
+    _, keys = session.world.data_at("n1", state.installed["n1"].data)
     session.world.snapshots[path] = [*keys, "salvaged"]
     proof = DrillResult(
         Content(revision=3, compacted=0, keys=3, hash=0), alarms=(), auth=False, where="laptop", seconds=0
