@@ -16,23 +16,24 @@ _NOBODY = "65534"
 
 def of_program(host: Host, etcd: FoundEtcd) -> Version | None:
     if isinstance(etcd.runner, Unit) and etcd.program:
-        return _find_in(_ask(host, "attach/version", etcd.reader.account, etcd.program, "--version"))
+        return _ask_program(host, etcd.reader.account, etcd.program, "--version")
     return _find_in(etcd.program)
 
 
 def of_data(host: Host, data: str) -> Version | None:
     """A database tells only the minor version. All its patch releases have the same format."""
-    minor = _ask(host, "attach/stored_version", data).strip()
+    read = Command(scripts.load("attach/stored_version"), (data,), "read etcd's version", writes=False)
+    minor = host.run(read, check=False).text.strip()
     return versions.newest(minor) if minor in versions.minor_versions() else None
 
 
 def of_etcdctl(host: Host) -> Version | None:
-    return _find_in(_ask(host, "attach/version", _NOBODY, "etcdctl", "version"))
+    return _ask_program(host, _NOBODY, "etcdctl", "version")
 
 
-def _ask(host: Host, script: str, *values: str) -> str:
-    command = Command(scripts.load(script), values, "read etcd's version", writes=False)
-    return host.run(command, check=False).text
+def _ask_program(host: Host, account: str, *words: str) -> Version | None:
+    ask = Command(scripts.load("attach/version"), (account, *words), "read etcd's version", writes=False)
+    return _find_in(host.run(ask, check=False).text)
 
 
 def _find_in(text: str) -> Version | None:
