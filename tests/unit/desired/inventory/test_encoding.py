@@ -14,14 +14,14 @@ from etcdctl_remote.desired.inventory import reader as inventory
 from etcdctl_remote.desired.inventory.encoding import read_bounded
 from etcdctl_remote.desired.inventory.model import ExternalSpec
 from etcdctl_remote.errors import LoginFailed, Problem, UsageError
-from etcdctl_remote.features.certificates import importing, revocation_import
+from etcdctl_remote.features.certificates import importing, issue
 from etcdctl_remote.pki import external_roots, keyring
 from etcdctl_remote.remote import login
 
 # The functions that read a file which the user names, by the flag or setting that names it.
 READERS: dict[str, Callable[[Path], object]] = {
     "-i": inventory.load,
-    "--crl": lambda path: revocation_import._read(str(path)),
+    "--crl": lambda path: issue.read_flag_file("--crl", str(path), ""),
     "an identity": keyring.read_identities,
     "pki.external.trust": lambda path: external_roots.read(ExternalSpec(trust=path)),
     "ssh.key": lambda path: login.read_key(path, None),
