@@ -46,7 +46,7 @@ def test_the_installation_is_mended(cluster, name):
     advice = " ".join(attached.status(cluster.lab)["advice"])
     assert failure.named in advice
     # If the members have stored the mistake in their data, `status` must say that correcting the setting is not enough.
-    assert ("not enough" in advice) == failure.keeps_identity
+    assert ("afterwards, because" in advice.lower()) == failure.keeps_identity
 
     cluster.edit(cluster.working)
     follow_status(cluster.lab)

@@ -62,6 +62,8 @@ class HostEvidence:
     paths: tuple[NamedPath, ...] = ()
     changed: tuple[str, ...] = ()
     """Its files that have changed since the last start in which it served."""
+    edited: tuple[str, ...] = ()
+    """Its files that have changed since its last failure was logged."""
     is_database_open: bool = False
     has_nospace: bool = False
     """Whether that alarm is stored in its database."""
@@ -110,6 +112,9 @@ def _loaded_files(setup: MemberSetup | None) -> list[str]:
 def parse(member: HostEvidence, output: str, ready: float = 0.0) -> HostEvidence:
     """Add the script's answer. `ready` is when etcd last began to serve, for a log that is not in the journal."""
     sections = scripts.sections(output)
+    change_times = dict(_change_times(sections.get("changed", ())))
+    ready = untrusted.seconds("".join(sections.get("ready", ()))) or ready
+    failed = member.observed.failure.at if member.observed.failure else 0.0
     return replace(
         member,
         options=in_force(_options(sections.get("options", ()))),
@@ -119,7 +124,8 @@ def parse(member: HostEvidence, output: str, ready: float = 0.0) -> HostEvidence
         ),
         flags=tuple(map(untrusted.line, sections.get("flags", ()))),
         paths=tuple(_paths(sections.get("paths", ()))),
-        changed=tuple(dict.fromkeys(_changed_files(sections, ready))),
+        changed=tuple(path for path, at in change_times.items() if 0 < ready < at),
+        edited=tuple(path for path, at in change_times.items() if 0 < failed < at),
         is_database_open=bool(sections.get("holders")),
         has_nospace=has_nospace(untrusted.from_base64("".join(sections.get("bucket", ()))) or b""),
     )
@@ -141,11 +147,7 @@ def _paths(lines: Sequence[str]) -> Iterator[NamedPath]:
         yield NamedPath(path, entry, owner, mode, is_closed=verdict == "closed", read_only_mount=mount)
 
 
-def _changed_files(sections: Mapping[str, Sequence[str]], ready_by_log: float) -> Iterator[str]:
-    ready_at = untrusted.seconds("".join(sections.get("ready", ()))) or ready_by_log
-    if not ready_at:
-        return
-    for line in sections.get("changed", ()):
+def _change_times(lines: Sequence[str]) -> Iterator[tuple[str, float]]:
+    for line in lines:
         changed_at, path = untrusted.name_and_value(line, " ")  # CTIME PATH
-        if (untrusted.seconds(changed_at) or 0) > ready_at:
-            yield _text(path)
+        yield _text(path), untrusted.seconds(changed_at) or 0.0

@@ -7,7 +7,7 @@ from fnmatch import fnmatchcase
 from posixpath import basename
 
 from ....observed.diagnosis.remedies import wording_on
-from ....values.fix import NO_FIX, Fix, by_hand
+from ....values.fix import NO_FIX, Fix, by_hand, when
 from . import unit_options
 from .clues import describe_place, is_deployed, odd_flags, odd_options
 from .gather import HostEvidence
@@ -29,9 +29,10 @@ def advise_undoing(member: HostEvidence, working: Sequence[HostEvidence]) -> Fix
     flags = odd_flags(member, working)
     if any(fnmatchcase(name, pattern) for name in (*options, *flags) for pattern in _NEVER_UNDONE):
         return NO_FIX
-    places = [*_changed_options(member, options), *_changed_flags(member, flags)]
     start = wording_on(member.observed).start_edited(member.node)
-    if places:
+    if member.edited:  # the difference may be the operator's repair
+        return when(f"because {member.edited[0]} has changed since that error", start)
+    if places := [*_changed_options(member, options), *_changed_flags(member, flags)]:
         return by_hand(f"undo the difference in {' and in '.join(places)}").then(start)
     is_undone = working and not (options or flags) and member.unit.get("NeedDaemonReload") == "yes"
     return start.which("loads the edited unit") if is_undone else NO_FIX

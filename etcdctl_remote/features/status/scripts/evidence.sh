@@ -121,7 +121,7 @@ fi
 [ -z "$service" ] || describe_unit $unit_files
 section changed
 # shellcheck disable=SC2046,SC2086 # lists
-stat -L -c '%Z %n' -- $unit_files $variable_files $program $(printf '%s\n' "$own_flags" | sed -n 's/^--[a-z-]*-file=//p') "$@"
+stat -L -c '%.3Z %n' -- $unit_files $variable_files $program $(printf '%s\n' "$own_flags" | sed -n 's/^--[a-z-]*-file=//p') "$@"
 section bucket
 (print_first_bucket)
 echo

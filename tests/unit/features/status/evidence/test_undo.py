@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from etcdctl_remote.features.status.evidence.gather import parse
 from etcdctl_remote.features.status.evidence.report import StatusEvidence
 from etcdctl_remote.features.status.evidence.undo import advise_undoing
 from etcdctl_remote.observed.connectivity.setup import MemberSetup
@@ -51,6 +52,20 @@ def test_another_tools_member_is_told_the_file_and_to_start():
         str(advise_undoing(attached, WORKING))
         == f"undo the difference in max-wals in {ENV}, then run `start`"
     )
+
+
+@pytest.mark.parametrize(("changed_at", "edited"), [("1000.100", ()), ("1000.900", (ENV,))])
+def test_a_file_counts_as_edited_only_after_the_failure(changed_at, edited):
+    exited = member("n3")
+    observed = replace(exited.observed, failure=replace(exited.observed.failure, at=1000.5))
+    assert parse(replace(exited, observed=observed), f"@@changed\n{changed_at} {ENV}\n").edited == edited
+
+
+def test_an_edit_after_the_failure_is_tried_and_not_undone():
+    mended = replace(failing("LimitAS=30G"), edited=(DROP_IN,))
+    expected = f"because {DROP_IN} has changed since that error, run `deploy`"
+    assert str(advise_undoing(mended, WORKING)) == str(advise_undoing(mended, [])) == expected
+    assert advise_undoing(replace(failing(flags={"data-dir": "/new"}), edited=(ENV,)), WORKING) == NO_FIX
 
 
 def test_nothing_is_undone_beside_a_new_program():
