@@ -63,13 +63,14 @@ restore_snapshot() {
     --initial-cluster=drill=http://drill:1 --initial-advertise-peer-urls=http://drill:1
 }
 
-# Returns once it answers.
+# Returns once it answers. Even a single member waits for an election timeout, so that is short.
 start_etcd() {
   (
     exec 4>&-
     # shellcheck disable=SC2016,SC2086 # the inner shell expands its script; `$idle` as above
     alone ETCD_UNSUPPORTED_ARCH=arm64 sh -c 'echo $$ >pid; exec "$@"' sh \
       nice -n 19 $idle "$programs/etcd" --name=drill --data-dir=data --quota-backend-bytes=-1 \
+      --heartbeat-interval=10 --election-timeout=100 \
       --listen-client-urls=unixs://localhost:0 --advertise-client-urls=unixs://localhost:0 --listen-peer-urls=unix://peer:0 \
       --initial-cluster=drill=http://drill:1 --initial-advertise-peer-urls=http://drill:1 --client-cert-auth \
       --cert-file="$pki/server.crt" --key-file="$pki/server.key" --trusted-ca-file="$pki/ca.crt"
