@@ -38,10 +38,11 @@ class Pause:
     """Reads the running cluster: the operator may have paused Patroni while the plan waited for an answer."""
 
     @classmethod
-    def of(cls, session: Session, old: OldKeys, folder: Path) -> Pause:
-        """Read the running cluster, for a rebuild from data with these keys."""
+    def of(cls, session: Session, await_old: Callable[[], OldKeys], folder: Path) -> Pause:
+        """Read the running cluster, for a rebuild from data whose keys may still be read meanwhile."""
         read = partial(patroni.read_scopes, session)
-        return cls(old, read(), folder, read)
+        present_scopes = read()
+        return cls(await_old(), present_scopes, folder, read)
 
     @property
     def edited_snapshot(self) -> Path:

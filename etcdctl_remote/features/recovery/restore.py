@@ -109,7 +109,7 @@ def restore(
         interrupted_run=interrupted,
         origin=backup.checksum,
         backup=backup.name,
-        pause=Pause.of(session, keys_in_backup.result(), folder),
+        pause=Pause.of(session, keys_in_backup.result, folder),
     )
     restore_plan = plan(job, backup, trial).with_dangers(new_ca_dangers(session, backup))
     restore_plan = restore_plan.then(repetition(job, backup, revision)).then(other_copies.result())

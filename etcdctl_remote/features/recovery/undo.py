@@ -72,7 +72,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     at = datetime.now(UTC)
     old_data = _read_old_data(session, old_state, note)
     _refuse_newer(cluster, state, note, old_data)
-    pause = Pause.of(session, old_data, folder)
+    pause = Pause.of(session, lambda: old_data, folder)
     command = revisions.restore_command_with_bump(cluster, state, revision=None, at=at)
     job = Rebuild(
         note.task,

@@ -38,8 +38,8 @@ def verify_members(
         return
     lowest_revision = min(endpoint.revision for endpoint in state.endpoints.values())
     revision = first_revision(backup.revision, command) if backup else lowest_revision
-    obstacles = (prepare_hash(session.fleet.hosts[name], state) for name in clients)
-    why_no_hash = next(filter(None, obstacles), "")
+    obstacles = session.fleet.each(lambda host: prepare_hash(host, state), clients, "prepare the hashes")
+    why_no_hash = next(filter(None, obstacles.values()), "")
     if why_no_hash:
         session.ui.tell(
             f"the members are compared only by their number of keys, because on one of them {why_no_hash}"
