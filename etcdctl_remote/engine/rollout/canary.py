@@ -13,6 +13,7 @@ import secrets
 import threading
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping
+from concurrent.futures import wait
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
@@ -21,7 +22,7 @@ from typing import Any, Literal
 from ...desired.host.listeners import loopback
 from ...errors import ConnectionLost, describe_error, error_text
 from ...etcd.api.gateway import ERRORS, STATUS, Closing, MemberApi, from_base64, to_base64
-from ...local.background import start_thread
+from ...local.background import start_in_background, start_thread
 from ...observed.member.answers import MemberConnections
 from ...observed.state import clock
 from ...pki.profiles import Kind
@@ -62,9 +63,14 @@ class MemberClient:
         self.last_error = ""
 
     def reconnect(self, *roles: Role) -> None:
-        for role in roles:
-            if role not in self._open:
-                self._open[role] = self._connect()
+        """Open the missing connections side by side: each takes three round trips."""
+        opening = [start_in_background(self._open_for, role) for role in roles if role not in self._open]
+        wait(opening)
+        for each in opening:
+            each.result()
+
+    def _open_for(self, role: Role) -> None:
+        self._open[role] = self._connect()
 
     def is_connected(self, role: Role) -> bool:
         return role in self._open
