@@ -158,7 +158,7 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
     Example: `etcdctl-remote etcdctl -c 'member list -w table'`
     """
     from ..features.status.etcdctl import run_etcdctl as operation
-    from ..features.status.etcdctl import split, verb
+    from ..features.status.etcdctl import split, typed_flags, verb
     from ..features.status.views.passthrough import passthrough
     from .runner.open_session import open_session
 
@@ -169,7 +169,10 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
     has_no_input = sys.stdin is None or sys.stdin.isatty()
     stdin = None if has_no_input else open(0, "rb", buffering=0, closefd=False)  # noqa: SIM115
     policy = read_policy("etcdctl", "command", StoreUse.UNCHECKED)
-    with open_session(path, policy, ui=user_interface(out), arguments=arguments) as session:
+    only_node = "" if "--endpoints" in typed_flags(words) else node  # other endpoints are checked first
+    with open_session(
+        path, policy, ui=user_interface(out), arguments=arguments, only_node=only_node
+    ) as session:
         code = operation(
             session, words, node, stdin=stdin, out=passthrough(sys.stdout), err=passthrough(sys.stderr)
         )
@@ -223,7 +226,7 @@ def logs(
         lines = SEARCHED_LINES if since else 100
     log_filter = LogFilter(lines, follow, level, seconds)
     policy = read_policy("logs", store=StoreUse.UNCHECKED)
-    with open_session(choose_inventory(inventory), policy, ui=user_interface(out)) as session:
+    with open_session(choose_inventory(inventory), policy, ui=user_interface(out), only_node=node) as session:
         from ..features.status.views import logs as view
 
         journals = {

@@ -48,20 +48,24 @@ def run_etcdctl(
     """
     host = session.fleet.hosts[choose(session, node) if node else _choose_running(session)]
     program, *our_flags = argv(session.cluster, session.cluster.node(host.name))
-    options = itertools.takewhile(lambda word: word != "--", words)  # after `--`, no word is a flag
-    typed_flags = {word.split("=", 1)[0] for word in options if word.startswith("--")}
-    names_endpoints = "--endpoints" in typed_flags
+    typed = typed_flags(words)
+    names_endpoints = "--endpoints" in typed
     possible_receivers = list(session.fleet.hosts) if names_endpoints else [host.name]
     for name in possible_receivers:
         _refuse_what_harms_3_4(session, name, words)
-    default_flags = tuple(flag for flag in our_flags if flag.split("=", 1)[0] not in typed_flags)
+    default_flags = tuple(flag for flag in our_flags if flag.split("=", 1)[0] not in typed)
     # Keep the command out of errors: its words may hold a password (--user root:…), or etcdctl may ask for one.
-    secret = bool(typed_flags & {"--user", "--password"}) or next(_positional_words(words), "") == "user"
+    secret = bool(typed & {"--user", "--password"}) or next(_positional_words(words), "") == "user"
     # With "own", the script uses the running member's endpoint in place of the inventory's.
     whose = "typed" if names_endpoints else "own"
     args = (whose, _describe_stopped(session, host.name), program, *default_flags, *words)
     command = Command(scripts.load("status/run"), args, about="etcdctl", secret=secret)
     return host.stream(command, stdin, out, err)
+
+
+def typed_flags(words: Sequence[str]) -> set[str]:
+    options = itertools.takewhile(lambda word: word != "--", words)  # after `--`, no word is a flag
+    return {word.split("=", 1)[0] for word in options if word.startswith("--")}
 
 
 def _choose_running(session: Session) -> str:

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ...desired.inventory import reader
-from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...engine.session.task_policy import StoreUse, TaskPolicy, read_policy, refuse_attached
 from ...engine.session.user_interface import UserInterface
 from ...errors import Interrupted, Problem, Unreachable, unwrap_interrupt
@@ -20,6 +21,9 @@ if TYPE_CHECKING:
     from ...engine.session.session import Session
     from ...plan.journal import Journal
     from ...plan.step import Plan
+
+BYSTANDER_SECONDS = 2.0
+"""The login timeout for a host that a task does not need. Its record only adds reminders, as of an unfinished change."""
 
 
 @Deferred
@@ -56,10 +60,12 @@ def open_session(
     ui: UserInterface | None = None,
     arguments: Mapping[str, object] | None = None,
     needs: Sequence[Callable[..., object]] = (),
+    only_node: str = "",
 ) -> Iterator[Session]:
     """Connect to all hosts of an inventory, and check them as the task's `policy` requires.
 
     `arguments` are the flags for the journal. The `Deferred` functions in `needs` are imported during the logins.
+    A task that works on an `only_node` does not wait long for the other hosts.
     """
     from ...remote.fleet import Fleet
 
@@ -80,7 +86,7 @@ def open_session(
             else None
         )
         fleet, unreachable = Fleet.connect(
-            cluster,
+            _impatient_except(only_node, cluster) if only_node else cluster,
             read_only=read_only,
             require_all=False,
             password=ui.password,
@@ -96,6 +102,15 @@ def open_session(
             cluster, fleet, journal, ui, unreachable, access=access, plan_silently=_plan_once()
         )
         yield stack.enter_context(_prepare_session(connected, path, policy))
+
+
+def _impatient_except(name: str, cluster: ClusterSpec) -> ClusterSpec:
+    def impatient(node: NodeSpec) -> NodeSpec:
+        return replace(node, ssh=replace(node.ssh, timeout=min(node.ssh.timeout, BYSTANDER_SECONDS)))
+
+    return replace(
+        cluster, nodes=tuple(node if node.name == name else impatient(node) for node in cluster.nodes)
+    )
 
 
 @contextmanager
