@@ -8,7 +8,8 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from itertools import product
 from pathlib import Path
 
 from etcdctl_remote.desired.inventory import reader
@@ -17,6 +18,7 @@ from etcdctl_remote.features.lab import nodes as labs
 from tests.lab import archives, owners
 
 from . import kubernetes, table
+from .every_task import ENTRIES, SHAPES, Tour
 from .floor import Floor
 from .last_release import compare_with_last_release
 from .program import CHECKOUT, Program
@@ -26,7 +28,7 @@ from .timing import ROUNDS, Stopwatch
 
 NAME = "bench"
 VERSION = archives.FOR_TESTS[0]
-PARTS = ("daily", "near", "far", "sizes", "kubernetes", "last-release")
+PARTS = ("daily", "near", "far", "sizes", "kubernetes", "last-release", "tasks")
 
 
 @dataclass(frozen=True)
@@ -37,6 +39,8 @@ class Options:
     part: str | None
     sizes: Sequence[str]
     members: Sequence[int]
+    shapes: Sequence[str]
+    through: Sequence[str]
     json: Path | None
     padded: int
     quiet: bool
@@ -55,6 +59,10 @@ def arguments(argv: list[str] | None = None) -> Options:
         choices=kubernetes.MEMBERS,
         default=kubernetes.MEMBERS,
         help="of the clusters in the part kubernetes, which restores only the last of the sizes",
+    )
+    parser.add_argument("--shapes", nargs="+", choices=SHAPES, default=list(SHAPES), help="in the part tasks")
+    parser.add_argument(
+        "--through", nargs="+", choices=ENTRIES, default=list(ENTRIES), help="in the part tasks"
     )
     parser.add_argument("--json", type=Path, help="write all samples to this file")
     parser.add_argument("--padded", type=int, default=300, help="MiB of the big archive; 0: without it")
@@ -81,7 +89,7 @@ def measure(options: Options) -> dict[str, table.Samples]:
     owners.sweep(say)
     for number in range(1, options.rounds + 1):
         say(f"round {number} of {options.rounds}")
-        if options.part not in ("sizes", "kubernetes"):
+        if options.part not in ("sizes", "kubernetes", "tasks"):
             with _new_lab(say) as watch:
                 program = Program(CHECKOUT, watch.lab.inventory)
                 _measure_round(
@@ -95,7 +103,22 @@ def measure(options: Options) -> dict[str, table.Samples]:
                 if members == 1:
                     kubernetes.measure_plans(large(watch))
                 kubernetes.measure_restore(large(watch), options.sizes[-1])
-    return {"near": near.by_name, "far": far.by_name, "sizes": sizes.by_name}
+    tours = _time_every_task(options, archive, say) if options.part in (None, "tasks") else {}
+    return {"near": near.by_name, "far": far.by_name, "sizes": sizes.by_name, **tours}
+
+
+def _time_every_task(options: Options, archive: Path, say: Callable[[str], None]) -> dict[str, table.Samples]:
+    """Take each tour once, whatever the number of rounds: it is there to find the slowest task."""
+    tours: dict[str, table.Samples] = {}
+    for shape, entry in product(options.shapes, options.through):
+        members, keys = SHAPES[shape]
+        samples = Samples()
+        with _new_lab(say, members + 1) as watch:
+            hosts = replace(watch.lab, nodes=watch.lab.nodes[:members])
+            floor = Floor(hosts, reader.load(watch.lab.inventory), archive, watch.folder)
+            Tour(watch, ENTRIES[entry], keys, floor.true(), samples, say).run()
+        tours[f"{shape}, {entry}"] = samples.by_name
+    return tours
 
 
 def _measure_round(bench: Bench, options: Options, number: int) -> None:

@@ -11,15 +11,12 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.engine.session.cache import cache_dir
-from etcdctl_remote.errors import Failed
-from etcdctl_remote.features.backups.programs import unpack_local_programs
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import each
 from tests.lab import faults, writer
 
 from .rounds import Bench
-from .snapshots import snapshot_with
+from .snapshots import local_programs, snapshot_with
 from .timing import Sample
 
 KEYS = {"100MB": 48_000, "310MB": 150_000, "1GiB": 520_000}
@@ -64,9 +61,7 @@ class Database:
     def restore_by_ssh(self, snapshot: Callable[[int, Path], Path], keys: int) -> None:
         """Measure the plain restore, which also gives the cluster its data."""
         floor = self.bench.floor
-        programs = unpack_local_programs(floor.cluster.release, floor.cluster.version, cache_dir())
-        if programs is None:
-            raise Failed(f"this computer cannot run etcd {floor.cluster.version}")
+        programs = local_programs(floor.cluster)
         with self._without_start_check():
             self.measure("ssh restore", floor.restore(snapshot(keys, programs)))
 

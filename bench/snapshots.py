@@ -12,7 +12,11 @@ from itertools import islice
 from pathlib import Path
 from typing import cast
 
+from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.engine.session.cache import cache_dir
+from etcdctl_remote.errors import Failed
 from etcdctl_remote.etcd.api.grpc import Grpc
+from etcdctl_remote.features.backups.programs import unpack_local_programs
 from etcdctl_remote.features.lab import releases
 from etcdctl_remote.remote.tunnels import SshTunnel, TunnelChannel
 from tests.cluster.database_load import to_base64
@@ -22,6 +26,14 @@ VALUE = 1850
 """Random bytes in each value. Two keys fill a page of the database."""
 BATCH = 500
 """Keys in one transaction."""
+
+
+def local_programs(cluster: ClusterSpec) -> Path:
+    """Return the folder with the cluster's etcd for this computer."""
+    programs = unpack_local_programs(cluster.release, cluster.version, cache_dir())
+    if programs is None:
+        raise Failed(f"this computer cannot run etcd {cluster.version}")
+    return programs
 
 
 def snapshot_with(keys: int, programs: Path) -> Path:

@@ -7,6 +7,7 @@ from dataclasses import asdict, dataclass
 from statistics import median
 from typing import Any
 
+from .every_task import LOGIN
 from .kubernetes import MEMBERS, PLANS, restore_label
 from .last_release import LAST_RELEASE, TASKS, THIS_VERSION
 from .sizes import KEYS
@@ -138,6 +139,7 @@ def evaluate(samples: Mapping[str, Samples]) -> Iterator[tuple[str, Target, floa
 def text(samples: Mapping[str, Samples]) -> str:
     """Lay out the medians, and below them the targets."""
     lines = [*_task_rows(samples["near"], samples["far"]), *_size_rows(samples["sizes"])]
+    lines += _tour_rows({name: tour for name, tour in samples.items() if name not in TARGETS})
     for where, target, value in evaluate(samples):
         unit = target.of if target.of in UNITS else f"× {target.of} ({target.compared})"
         missed = "   MISSED" if value > target.most else ""
@@ -169,6 +171,23 @@ def _size_rows(samples: Samples) -> Iterator[str]:
             row += f"  {failed} of {writes} writes failed, longest gap {gap:.1f} s"
         yield row
     yield ""
+
+
+def _tour_rows(tours: Mapping[str, Samples]) -> Iterator[str]:
+    """Show each task's seconds and its multiple of a login, with the worst first."""
+    if not tours:
+        return
+    yield f"{'':36}" + "".join(f"{column:>24}" for column in tours)
+    first = next(iter(tours.values()))
+    for name in sorted(first, key=lambda name: -median_of(first[name], "seconds")):
+        yield f"{name:36}" + "".join(_tour_cell(tour[name], tour[LOGIN]) for tour in tours.values())
+    yield ""
+
+
+def _tour_cell(runs: Sequence[Sample], logins: Sequence[Sample]) -> str:
+    seconds = median_of(runs, "seconds")
+    ending = f"exit {runs[0].exit}" if runs[0].exit else ""
+    return f"{ending:>8}{seconds:7.1f} s{seconds / median_of(logins, 'seconds'):5.0f} ×"
 
 
 def _near_columns(runs: Sequence[Sample]) -> str:

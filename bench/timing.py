@@ -8,7 +8,7 @@ import pty
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from itertools import pairwise
@@ -57,6 +57,7 @@ class Sample:
     """These three are what clients saw, if some were writing."""
     silence: float = 0.0
     """The longest time without output, if the program ran at a terminal."""
+    exit: int = 0
 
 
 @dataclass(frozen=True)
@@ -68,8 +69,8 @@ class Stopwatch:
     line: Line | None = None
     at_terminal: bool = False
 
-    def run(self, argv: Sequence[str]) -> Sample:
-        """Run a program to its end. Unless it exits with 0, fail with the end of its output."""
+    def run(self, argv: Sequence[str], exits: Collection[int] = (0,)) -> Sample:
+        """Run a program to its end. Unless it has one of these exit codes, fail with the end of its output."""
         result_file = self.folder / "result.json"
         output_file = self.folder / "said.txt"
         before = self._nodes_cpu()
@@ -83,7 +84,7 @@ class Stopwatch:
             else:
                 subprocess.run(launch, stdin=subprocess.DEVNULL, stdout=output, stderr=output, check=True)
         figures = json.loads(result_file.read_text("ascii"))
-        if figures["exit"]:
+        if figures["exit"] not in exits:
             tail = "\n".join(output_file.read_text("utf-8", "replace").splitlines()[-20:])
             raise Failed(f"{' '.join(argv)[:200]}: exit {figures['exit']}\n{tail}")
         sample = Sample(
@@ -94,6 +95,7 @@ class Stopwatch:
             started=figures["started"],
             own_peak=figures["own_peak"],
             silence=silence,
+            exit=figures["exit"],
         )
         if self.line is None:
             return sample

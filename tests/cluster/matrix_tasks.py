@@ -179,7 +179,8 @@ def _replace_fourth_with_third(lab: Lab) -> None:
     drive.must(lab, "replace-node", "--name", "n4", "--with", "n3", "-y")
 
 
-def _add_second_address(lab: Lab) -> None:
+def add_second_address(lab: Lab) -> None:
+    """Give the third node its second address, and trust its host key there."""
     execute(lab.node("n3"), ADD_ADDRESS, second_address(lab))
     known_hosts = lab.known_hosts
     old = lab.node("n3").address
@@ -299,7 +300,7 @@ TASKS = (
     Task(
         "readdress",
         READDRESS_THIRD,
-        _add_second_address,
+        add_second_address,
         step=RESTART_STEP,
         restarts=1,
         undo=_return_to_first_address,
