@@ -138,8 +138,7 @@ def _undo_or_finish(flags: ChangeFlags, *, undo: bool) -> None:
 def _take_backup(session: Session) -> None:
     """Take the backup that comes before the first restart, as `backup` does."""
     from ..features.backups.locations.open import open_backup_stores
-    from ..features.backups.save import backup, refuse_locked_out
-    from ..features.backups.take import BackupRequest
+    from ..features.backups.save import BackupRequest, backup, refuse_locked_out
     from ..features.backups.views.backup_results import saved_text
 
     refuse_locked_out(session.cluster)  # if our own key could not decrypt the backup

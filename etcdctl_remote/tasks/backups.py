@@ -29,7 +29,7 @@ from .runner.running import (
 if TYPE_CHECKING:
     from ..engine.session.user_interface import UserInterface
     from ..features.backups.publish import SavedBackup
-    from ..features.backups.take import BackupRequest
+    from ..features.backups.save import BackupRequest
 
 
 @changing_without_question
@@ -61,7 +61,7 @@ def backup_save(
     Example: `etcdctl-remote backup`
     """
     from ..console.run.progress import progress
-    from ..features.backups.take import BackupRequest
+    from ..features.backups.save import BackupRequest
     from ..features.backups.views.backup_results import saved_document, saved_text
     from ..features.members import arguments
 

@@ -90,7 +90,7 @@ def _consent(out: Output, *, yes: bool, dry_run: bool) -> Consent:
 
 
 def _back_up(path: Path, ui: UserInterface) -> SavedBackup:
-    from ..features.backups.take import BackupRequest
+    from ..features.backups.save import BackupRequest
     from .backups import take_backup
 
     return take_backup(path, ui, BackupRequest())

@@ -22,7 +22,7 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.etcd.files.wal import Tail
 from etcdctl_remote.features.backups.surviving_logs import Survivor, keep_agreeing_logs
 from etcdctl_remote.features.compare import stall
-from etcdctl_remote.features.compare.compare import compare, compare_for_backup, compare_hashes
+from etcdctl_remote.features.compare.compare import compare, compare_for_backup
 from etcdctl_remote.features.compare.differences import Difference
 from etcdctl_remote.features.compare.refusals import refuse_different
 from etcdctl_remote.features.recovery.other_sides import find_sides
@@ -182,11 +182,7 @@ def compare_as_backup_does(members, spared):
     members[2].ask("snapshot", "save", str(saved))
     messages: list[str] = []
     comparison = compare_for_backup(
-        replace(session, ui=UserInterface(tell=messages.append)),
-        state,
-        compare_hashes(session, state),
-        "n3",
-        saved,
+        replace(session, ui=UserInterface(tell=messages.append)), state, "n3", saved
     )
     assert saved.exists()
     return BackupComparison(

@@ -14,10 +14,9 @@ from etcdctl_remote.engine.session.task_policy import upkeep_policy
 from etcdctl_remote.errors import Unreachable
 from etcdctl_remote.etcd.files.stored_cluster import StoredCluster
 from etcdctl_remote.features.attach.installation.connections import AttachedConnections
-from etcdctl_remote.features.backups import damaged_members, save, surviving_logs, take
+from etcdctl_remote.features.backups import damaged_members, save, surviving_logs
 from etcdctl_remote.features.backups.fetch import FetchedBackup
 from etcdctl_remote.features.backups.locations.folder import folder_of
-from etcdctl_remote.features.backups.publish import SnapshotFile
 from etcdctl_remote.features.backups.salvage import replay
 from etcdctl_remote.features.backups.salvage.salvage import TemporaryEtcd
 from etcdctl_remote.features.backups.source import agreement
@@ -116,7 +115,7 @@ class DisasterOperator(Operator):
     def save_backup(self, *, accept=False):
         session = self.session()
         store = folder_of(session.cluster.backup.to[0], session.cluster.source)
-        request = take.BackupRequest(drill=False, accept=accept)
+        request = save.BackupRequest(drill=False, accept=accept)
         return save.backup(session, [store], Path(mkdtemp(dir=self.folder)), request)
 
     def advised_command(self):
@@ -270,7 +269,7 @@ def _connect_backups(world, patch):
             agreement=agreement(comparison, node),
         )
         (folder / backup.name).write_bytes(snapshot_bytes(backup))
-        return take.TakenSnapshot(SnapshotFile(reporter.session, folder / backup.name), backup)
+        return backup
 
-    patch(save, "take_snapshot", take_snapshot)
+    patch(save, "_take_snapshot", take_snapshot)
     patch(other_sides, "back_up_stopped_member", lambda *_: None)

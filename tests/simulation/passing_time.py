@@ -18,10 +18,9 @@ from pathlib import Path
 import etcdctl_remote
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.engine.session.observer import Observer
-from etcdctl_remote.features.backups import take
+from etcdctl_remote.features.backups import save
 from etcdctl_remote.features.backups.source import DownloadedSnapshot
 from etcdctl_remote.features.backups.stored.manifest import Content, Drill
-from etcdctl_remote.features.compare.comparison import Comparison
 from etcdctl_remote.observed.connectivity import wire
 from etcdctl_remote.plan.steps.snapshot import Sums
 from tests.simulation import site
@@ -98,20 +97,19 @@ def _modules_that_ask_the_time() -> list[object]:
 
 
 def _serve_snapshots(calendar: Calendar, patch) -> None:
-    def download(reporter, state, name, path):
-        host = state.hosts[name]
+    def download(reporter, state, path, node):
+        name, host = min(state.serving.items())
         data = path.name.encode().ljust(512, b"\0")
         path.write_bytes(data)
         sums = Sums(size=len(data), sha256=hashlib.sha256(data).hexdigest())
         return DownloadedSnapshot(name, host.endpoint.cluster_id, host.member_id, Version(3, 6, 14), sums)
 
-    def drill(reporter, state, manifest, path, hashing):
+    def drill(reporter, state, manifest, path):
         content = Content(
             state.hosts[manifest.node].endpoint.revision, compacted=0, keys=calendar.keys, hash=1
         )
         passed = Drill(manifest.taken_at, "laptop", ok=True, seconds=1.0)
         return replace(manifest, content=content).after(passed), ()
 
-    patch(take, "save_from_member", download)
-    patch(take, "compare_hashes", lambda session, state: Comparison(session.cluster.name, len(state.voters)))
-    patch(take, "_drill", drill)
+    patch(save, "save_from_majority", download)
+    patch(save, "_drill", drill)

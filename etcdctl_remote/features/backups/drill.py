@@ -98,14 +98,15 @@ class DrillSite:
         return sorted(with_version, key=lambda name: (name == self.state.leader, name))
 
 
-def compare_with_source(
-    site: DrillSite, source: HostState, restored: DrillResult, snapshot: Path, sent: Sent
-) -> Drill:
-    """Compare a new, `restored` snapshot with its member: the revision, the key count, HashKV at that revision.
+def drill_and_compare(
+    site: DrillSite, source: HostState, snapshot: Path, sent: Sent
+) -> tuple[DrillResult, Drill]:
+    """Restore a new snapshot and compare it with its member: the revision, the key count, HashKV at that revision.
 
     If the cluster compacts its history meanwhile, its hash changes. Then the snapshot is restored again and compacted
-    the same way.
+    the same way. The result of the first restore is returned, because any later restore will find that content.
     """
+    restored = site.restore(snapshot, sent)
     in_snapshot = restored.content
     in_member, why = ask_for_content(site, source, in_snapshot)
     if in_member and in_member.compacted > in_snapshot.compacted:
@@ -127,7 +128,7 @@ def compare_with_source(
             f"{in_snapshot.revision}"
         )
     finished = datetime.now(UTC).replace(microsecond=0)
-    return Drill(finished, restored.where, ok=matches, seconds=restored.seconds, said=why)
+    return restored, Drill(finished, restored.where, ok=matches, seconds=restored.seconds, said=why)
 
 
 def ask_for_content(site: DrillSite, source: HostState, in_snapshot: Content) -> tuple[Content | None, str]:

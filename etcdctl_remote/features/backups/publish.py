@@ -79,10 +79,6 @@ class SnapshotFile:
         sealed = self._sealed
         return replace(manifest, name=sealed.name, stored_size=sealed.stat().st_size, stored_sha256=sha256)
 
-    def discard(self) -> None:
-        self.path.unlink()
-        self._sealed.unlink(missing_ok=True)
-
     @property
     def _sealed(self) -> Path:
         return self.path.with_name(f"{self.path.name}{SEALED}")

@@ -15,25 +15,30 @@ Dangers, and what is done about them:
 - CA keys could leak from a store. They are stored encrypted, or not at all.
 - Others may write to a store. The manifest is signed, and `restore` checks the signature.
 
-Each location gets a file of its own, so one bad sector cannot damage two copies.
+The snapshot is encrypted during its *drill* (the test restore), when Python is idle, and not during its download. Each
+location gets a file of its own, so one bad sector cannot damage two copies.
 """
 
 from __future__ import annotations
 
+import hashlib
+import time
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from dataclasses import replace
-from datetime import datetime
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from statistics import median
 
-from ...desired.inventory.abilities import has_store
-from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.abilities import has_programs, has_store
+from ...desired.inventory.model import ClusterSpec, Version
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.cache import work_folder
 from ...engine.session.progress import StageReporter
 from ...engine.session.session import Session
 from ...errors import Damaged, Failed, Problem, Refused, UsageError
 from ...etcd.files.revisions import Revisions
+from ...local.background import start_in_background
 from ...local.disk import hold_lock
 from ...observed.data.v2_store import HOLDS_NO_V2, is_v2_on
 from ...observed.state import ClusterState
@@ -46,9 +51,11 @@ from ...plan.journal_entries import Baseline
 from ...plan.requests.choice import member_api
 from ...values.finding import Finding
 from ...values.fix import NO_FIX, by_hand, run, see
+from ...values.quantities import age
 from ...values.secret import Secret
 from .baselines import baseline_of, newest_backups, read_baselines, revision_fall
 from .damaged_members import SalvageRequest
+from .drill import DrillSite, drill_and_compare
 from .fall_report import fall_finding
 from .history import choose_history
 from .known import is_elsewhere
@@ -58,13 +65,27 @@ from .newer_advice import describe_newer
 from .newer_data import accept_serving_data, detect_newer_members, follow_acceptance
 from .newer_records import NewerMembers, newer_records, undecided_nodes
 from .publish import SavedBackup, SnapshotFile, publish
-from .source import choose_member, save_from_member
+from .source import DownloadedSnapshot, choose_member, save_from_majority, save_from_member
 from .stored.agreement import Agreement, Confirmation
+from .stored.local_files import explain_errors
 from .stored.losses import advise_lost_keys, describe_fewer_keys
-from .stored.manifest import KeyCount, Manifest, name_of
+from .stored.manifest import CLOCK_TOLERANCE, Drill, KeyCount, Manifest, name_of
 from .stored.marks import BackupMark, store_mark
-from .take import BackupRequest, manifest_of, take_snapshot
+from .trial_member import Unrestorable
 from .without_quorum import save_from_remains
+
+
+@dataclass(frozen=True)
+class BackupRequest:
+    """The flags of `backup`."""
+
+    drill: bool = True
+    node: str = ""
+    pki: bytes = b""
+    """The encrypted certificate store to keep with the backup."""
+    accept: bool = False
+    """Whether the backup counts although the cluster's revision has fallen, and is the `latest` with fewer keys."""
+    partial: bool = False
 
 
 def backup(
@@ -79,18 +100,22 @@ def backup(
     state = history.state
     optional_stages = (state.has_quorum, request.drill)  # the comparison, and the test restore
     reporter = StageReporter(session, 2 + sum(optional_stages))  # 2: save the snapshot, and store it
-    taken = take_snapshot(reporter, state, request, folder)
-    manifest = history.judge(taken.manifest)
-    problems = taken.problems
+    manifest = history.judge(_take_snapshot(reporter, state, request, folder))
+    path = folder / manifest.name
+    problems: tuple[Finding, ...] = ()
+    snapshot = SnapshotFile(session, path)
+    if request.drill:
+        with snapshot.encrypting():
+            manifest, problems = _drill(reporter, state, manifest, path)
     if not (manifest.content or manifest.failed):  # no drill has run, so none has counted the keys
-        manifest = replace(manifest, counted=_count_keys(session, taken.file.path))
+        manifest = replace(manifest, counted=_count_keys(session, path))
     newer = _find_newer(session, state, baselines) if state.has_quorum else {}
     if not request.accept:
         fell_from, losses = _find_loss(session, state, baselines, newer)
         manifest = replace(manifest, fell_from=fell_from)
         problems = (*losses, *problems)
     pki, pki_problems = _seal_if_wanted(session, request)
-    saved = publish(reporter, stores, manifest, taken.file, pki)
+    saved = publish(reporter, stores, manifest, snapshot, pki)
     if saved.stored_in and (baseline := baseline_of(cluster, saved.manifest)):
         session.record_event(baseline)
         if request.accept:
@@ -191,7 +216,7 @@ def back_up_stopped_member(session: Session, state: ClusterState, node: str, tak
         with reporter.stage("save the data of another side", node):
             request = SalvageRequest("backup", node)
             downloaded = save_from_remains(session, state, path, request, with_log=True)
-        manifest = replace(manifest_of(session, downloaded, taken_at), counted=_count_keys(session, path))
+        manifest = replace(_manifest(session, downloaded, taken_at), counted=_count_keys(session, path))
         manifest = replace(manifest, agreement=manifest.shown_agreement)
         stores = open_backup_stores(cluster, session.ui.password)
         saved = publish(reporter, stores, manifest, SnapshotFile(session, path))
@@ -246,6 +271,60 @@ def save_fresh_snapshot(session: Session, folder: Path, node: str = "") -> tuple
     return source, path
 
 
+def local_clock_offset(state: ClusterState, local_time: datetime) -> timedelta:
+    """Return how far the local clock is ahead of the hosts' (negative: behind).
+
+    Zero if the difference is so small that the observation itself may have caused it.
+    """
+    clocks = [host.clock for host in state.hosts.values() if host.clock]
+    offset = timedelta(seconds=local_time.timestamp() - median(clocks)) if clocks else timedelta(0)
+    return offset if abs(offset) > CLOCK_TOLERANCE else timedelta(0)
+
+
+def _clock_warning(offset: timedelta) -> str:
+    """Say that the clocks differ, and which date the backup gets: never one that may be in the future."""
+    amount = age(timedelta(minutes=round(abs(offset) / timedelta(minutes=1))))
+    is_ahead = offset > timedelta(0)
+    direction = "ahead of" if is_ahead else "behind"
+    dating_clock = "the hosts" if is_ahead else "this computer"
+    return (
+        f"warning: the clock of this computer is {amount} {direction} the clocks of the hosts. Run `date` on both to "
+        f"see which is wrong. The backup is dated by the time on {dating_clock}"
+    )
+
+
+def _drill(
+    reporter: StageReporter, state: ClusterState, manifest: Manifest, path: Path
+) -> tuple[Manifest, tuple[Finding, ...]]:
+    """Test-restore a snapshot, and say what is wrong. Even a bad snapshot is stored, because it may be the last one."""
+    site = DrillSite(reporter.session, state, Version.parse_leading(manifest.version))
+    try:
+        with reporter.stage("test restore and compare", site.place, manifest.size) as sent:
+            file_check = start_in_background(_require_unchanged, path, manifest.sha256)
+            restored, drill = drill_and_compare(site, state.hosts[manifest.node], path, sent)
+            file_check.result()
+    except Unrestorable as problem:
+        finished = datetime.now(UTC).replace(microsecond=0)
+        failed = Drill(finished, site.place, ok=False, seconds=0.0, said=problem.message)
+        message = f"the snapshot is stored, but is not a usable backup: {problem.message}"
+        return manifest.after(failed), (Finding("backup-damaged", message),)
+    except Problem as problem:
+        message = f"the snapshot is stored, but has had no test restore: {problem}"
+        return manifest, (Finding("backup-untested", message),)
+    manifest = replace(manifest, content=restored.content).after(drill)
+    if drill.ok:
+        return manifest, ()
+    message = f"the snapshot is stored, but does not match the data of {manifest.node}: {drill.said}"
+    return manifest, (Finding("backup-differs", message),)
+
+
+def _require_unchanged(snapshot: Path, sha256: str) -> None:
+    """Check that the file holds what arrived. This replaces etcdutl's own check, which would delay the drill."""
+    with explain_errors(f"{snapshot} cannot be read"), snapshot.open("rb") as file:
+        if hashlib.file_digest(file, "sha256").hexdigest() != sha256:
+            raise Unrestorable(f"{snapshot.name} has changed on this computer's disk since its download")
+
+
 def refuse_locked_out(cluster: ClusterSpec) -> None:
     """Refuse if `backup.identity` could not decrypt the backup. An identity that is not on this computer is trusted.
 
@@ -288,6 +367,46 @@ def seal_pki(cluster: ClusterSpec) -> bytes:
     with hold_lock(store.root / ".lock"):
         archive = StoreArchive(cluster.name, tree(store.root))
     return encrypt(pack(archive), cluster.backup.encrypt)
+
+
+def _take_snapshot(
+    reporter: StageReporter, state: ClusterState, request: BackupRequest, folder: Path
+) -> Manifest:
+    session = reporter.session
+    offset = local_clock_offset(state, datetime.now(UTC))
+    if offset:
+        session.ui.tell(_clock_warning(offset))
+    taken_at = datetime.now(UTC) - max(offset, timedelta(0))  # by the earlier of the two clocks
+    path = folder / name_of(session.cluster.name, taken_at)
+    began = time.monotonic()
+    if state.may_have_quorum:
+        downloaded = save_from_majority(reporter, state, path, request.node)
+    else:
+        with reporter.stage("save a member's data without a quorum"):
+            salvage_request = SalvageRequest("backup", request.node, request.partial)
+            examined = session.observer.examine(state)
+            with_log = has_programs(session.cluster)
+            downloaded = save_from_remains(session, examined, path, salvage_request, with_log=with_log)
+    return replace(_manifest(session, downloaded, taken_at), seconds=round(time.monotonic() - began, 3))
+
+
+def _manifest(session: Session, downloaded: DownloadedSnapshot, taken_at: datetime) -> Manifest:
+    last_change = session.records.last
+    return Manifest(
+        name=name_of(session.cluster.name, taken_at),
+        cluster=session.cluster.name,
+        cluster_id=downloaded.cluster_id,
+        node=downloaded.node,
+        member_id=downloaded.member_id,
+        version=str(downloaded.version),
+        taken_at=taken_at.replace(microsecond=0),
+        size=downloaded.sums.size,
+        sha256=downloaded.sums.sha256,
+        stored_size=downloaded.sums.size,
+        stored_sha256=downloaded.sums.sha256,
+        agreement=downloaded.agreement,
+        last_change=last_change.encode() if last_change else "",
+    )
 
 
 def _disagreement(manifest: Manifest, other_history: Finding | None) -> Iterator[Finding]:

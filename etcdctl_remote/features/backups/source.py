@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from ...desired.inventory.model import Version
@@ -18,6 +18,7 @@ from ...observed.member import auth
 from ...observed.state import ClusterState
 from ...plan.quorum_view import quorum_view
 from ...plan.steps import snapshot
+from ..compare.compare import compare_for_backup
 from ..compare.comparison import Comparison
 from .stored.agreement import Agreement, Confirmation
 
@@ -32,11 +33,24 @@ class DownloadedSnapshot:
     agreement: Agreement | None = None
 
 
-def better_source(state: ClusterState, comparison: Comparison, node: str) -> str:
-    """Name a member of the majority, a follower if possible, unless `node` is one or there is no majority."""
-    if not comparison.majority or node in comparison.majority:
-        return ""
-    return min(comparison.majority, key=lambda name: name == state.leader)
+def save_from_majority(
+    reporter: StageReporter, state: ClusterState, path: Path, node: str = ""
+) -> DownloadedSnapshot:
+    """Save a snapshot, then compare the members. If its member is not in their majority, save from one that is.
+
+    The snapshot comes first, because the cluster may be failing. The comparison does not run beside the drill, which would
+    delay a second snapshot, take the disk space of the downloads, and on a host push the database out of memory.
+    """
+    downloaded = save_from_member(reporter, state, choose_member(state, node), path)
+    with reporter.stage("compare the members"):
+        comparison = compare_for_backup(reporter.session, state, downloaded.node, path)
+    if comparison.majority and downloaded.node not in comparison.majority:
+        path.unlink()
+        reporter.total += 1  # one more stage, for the second snapshot
+        followers = (name for name in comparison.majority if name != state.leader)
+        source = next(followers, comparison.majority[0])
+        downloaded = save_from_member(reporter, state, source, path)
+    return replace(downloaded, agreement=agreement(comparison, downloaded.node))
 
 
 def agreement(comparison: Comparison, node: str) -> Agreement:

@@ -40,14 +40,13 @@ def compare_serving(session: Session, state: ClusterState) -> Comparison:
         return Databases(session, state, folder, saved={}).complete(comparison, stopped=())
 
 
-def compare_for_backup(
-    session: Session, state: ClusterState, comparison: Comparison, node: str, snapshot: Path
-) -> Comparison:
-    """Complete the result of `compare_hashes`, given the `snapshot` of `node`.
+def compare_for_backup(session: Session, state: ClusterState, node: str, snapshot: Path) -> Comparison:
+    """Compare the members that serve, given the `snapshot` of `node`.
 
     Some members are not asked for a hash, which would delay their writes. They are *optional*: their databases are read
     only until a majority agrees.
     """
+    comparison = compare_hashes(session, state)
     optional = comparison.spared_from_hash - {node}
     not_compared = comparison.serving.difference(comparison.compared)
     hashes_suffice = comparison.majority and not_compared <= optional

@@ -128,7 +128,7 @@ class Manifest:
     drills: tuple[Annotated[Drill, with_keys("said")], ...] = ()
     """Oldest first."""
     seconds: Seconds = 0.0
-    """How long it took to save the snapshot. It must stay 0 for a side: see `is_side`."""
+    """How long it took to save the snapshot and to compare the members. It must stay 0 for a side: see `is_side`."""
     pki: str = ""
     """The encrypted file beside the backup that has the certificates and keys of the cluster; empty if there is none."""
     pki_sha256: Annotated[str, full_match(f"|{SHA256.pattern}")] = ""  # the leading "|" allows ""

@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.errors import CommandFailed, ConnectionLost, Problem
-from etcdctl_remote.features.backups.drill import DrillSite, compare_with_source
+from etcdctl_remote.features.backups.drill import DrillSite, drill_and_compare
 from etcdctl_remote.features.backups.stored.manifest import Content, Drill
 from etcdctl_remote.features.backups.trial_member import DrillResult
 from etcdctl_remote.observed.host.unit_state import UnitConfig
@@ -87,8 +87,7 @@ def compare(fake_restore: FakeRestore, tmp_path: Path, monkeypatch: pytest.Monke
         host: Any = Member(iter(answers))
         session = fake_session(host)
         site = DrillSite(session, ClusterState({"n1": SOURCE}), session.cluster.version)
-        restored = site.restore(snapshot, lambda size: None)
-        return restored, compare_with_source(site, SOURCE, restored, snapshot, lambda size: None)
+        return drill_and_compare(site, SOURCE, snapshot, lambda size: None)
 
     return run
 

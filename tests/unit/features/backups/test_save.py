@@ -23,10 +23,11 @@ from etcdctl_remote.engine.session.progress import StageReporter
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.errors import Failed, Refused, UsageError
-from etcdctl_remote.features.backups import take
+from etcdctl_remote.features.backups import save as operation
 from etcdctl_remote.features.backups.locations.folder import Folder
 from etcdctl_remote.features.backups.locations.store import BackupStore
 from etcdctl_remote.features.backups.save import (
+    BackupRequest,
     SavedBackup,
     backup,
     refuse_locked_out,
@@ -36,7 +37,6 @@ from etcdctl_remote.features.backups.source import choose_member, save_from_memb
 from etcdctl_remote.features.backups.stored.listing import read_listing
 from etcdctl_remote.features.backups.stored.manifest import Content, Drill
 from etcdctl_remote.features.backups.stored.provenance import read_provenance
-from etcdctl_remote.features.backups.take import BackupRequest
 from etcdctl_remote.features.backups.trial_member import DrillResult
 from etcdctl_remote.features.backups.views.backup_results import saved_document, saved_text
 from etcdctl_remote.observed.state import ClusterState
@@ -199,8 +199,7 @@ def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SaveBackup:
             where="laptop",
             seconds=1.0,
         )
-        monkeypatch.setattr(take.DrillSite, "restore", lambda *args: restored)
-        monkeypatch.setattr(take, "compare_with_source", lambda *args: drill)
+        monkeypatch.setattr(operation, "drill_and_compare", lambda *args: (restored, drill))
         folder = tmp_path / "run"
         folder.mkdir(exist_ok=True)
         session = fake_session(*(HashingHost(name, diverged or {}) for name in state.hosts))
