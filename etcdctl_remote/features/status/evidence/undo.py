@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Sequence, Set
 from fnmatch import fnmatchcase
 from posixpath import basename
 
@@ -23,31 +23,37 @@ _NEVER_UNDONE = (
 def advise_undoing(member: HostEvidence, working: Sequence[HostEvidence]) -> Fix:
     """Advise it only for differences from the `working` members, in files that have changed."""
     # Another version may need the differences, and may have written data.
-    if "etcd" in map(basename, member.changed):
+    if "etcd" in map(basename, (*member.changed, *member.edited)):
         return NO_FIX
     options = odd_options(member, working)
     flags = odd_flags(member, working)
     if any(fnmatchcase(name, pattern) for name in (*options, *flags) for pattern in _NEVER_UNDONE):
         return NO_FIX
     start = wording_on(member.observed).start_edited(member.node)
-    if member.edited:  # the difference may be the operator's repair
-        return when(f"because {member.edited[0]} has changed since that error", start)
-    if places := [*_changed_options(member, options), *_changed_flags(member, flags)]:
+    suspects = set(member.changed).difference(member.edited)  # a later edit may be the operator's repair
+    if places := [*_changed_options(member, options, suspects), *_changed_flags(member, flags, suspects)]:
         return by_hand(f"undo the difference in {' and in '.join(places)}").then(start)
+    if member.edited and not _would_use_other_data(member):
+        return when(f"because {member.edited[0]} has changed since that error", start)
     is_undone = working and not (options or flags) and member.unit.get("NeedDaemonReload") == "yes"
     return start.which("loads the edited unit") if is_undone else NO_FIX
 
 
-def _changed_options(member: HostEvidence, names: Sequence[str]) -> Iterator[str]:
+def _would_use_other_data(member: HostEvidence) -> bool:
+    """Whether its own settings show that. If no member works, there are no differences to go by."""
+    return bool(member.setup and (member.setup.former_data_dir or "force-new-cluster" in member.setup.flags))
+
+
+def _changed_options(member: HostEvidence, names: Sequence[str], files: Set[str]) -> Iterator[str]:
     """Name the file, not the line: an empty line before it may reset a list. An absent option has no file."""
     options = unit_options.with_names(member.options, names)
     yield from dict.fromkeys(
-        describe_place(member, option, option.file) for option in options if option.file in member.changed
+        describe_place(member, option, option.file) for option in options if option.file in files
     )
 
 
-def _changed_flags(member: HostEvidence, flags: Sequence[str]) -> Iterator[str]:
+def _changed_flags(member: HostEvidence, flags: Sequence[str], files: Set[str]) -> Iterator[str]:
     for flag in flags:
-        if member.setup and not set(member.setup.files_of(flag)).isdisjoint(member.changed):
+        if member.setup and not files.isdisjoint(member.setup.files_of(flag)):
             in_inventory = f"`settings.{flag}` of the inventory, if it is set there"
             yield in_inventory if is_deployed(member) else member.setup.place(flag)

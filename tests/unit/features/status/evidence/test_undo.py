@@ -68,6 +68,20 @@ def test_an_edit_after_the_failure_is_tried_and_not_undone():
     assert advise_undoing(replace(failing(flags={"data-dir": "/new"}), edited=(ENV,)), WORKING) == NO_FIX
 
 
+def test_an_edit_of_another_file_does_not_hide_the_difference():
+    renewed = replace(failing("LimitAS=3G"), edited=("/etc/etcd/server.crt",))
+    assert str(advise_undoing(renewed, WORKING)).startswith("undo the difference in LimitAS")
+
+
+def test_an_edit_that_leads_to_other_data_or_another_program_is_not_tried_if_no_member_works():
+    edited = replace(failing(changed=()), edited=(ENV,))
+    moved = replace(edited, setup=replace(edited.setup, former_data_dir="/old"))
+    forced = replace(edited, setup=settings("n3", {"force-new-cluster": "true"}))
+    upgraded = replace(edited, edited=("/usr/bin/etcd",))
+    assert advise_undoing(edited, [])
+    assert [advise_undoing(each, []) for each in (moved, forced, upgraded)] == [NO_FIX] * 3
+
+
 def test_nothing_is_undone_beside_a_new_program():
     assert advise_undoing(failing("LimitAS=3G", changed=(DROP_IN, "/usr/bin/etcd")), WORKING) == NO_FIX
 
