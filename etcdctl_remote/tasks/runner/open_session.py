@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ...desired.inventory import reader
-from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...desired.inventory.model import ClusterSpec, NodeSpec, SshSpec
 from ...engine.session.task_policy import StoreUse, TaskPolicy, read_policy, refuse_attached
 from ...engine.session.user_interface import UserInterface
 from ...errors import Interrupted, Problem, Unreachable, unwrap_interrupt
@@ -105,8 +105,13 @@ def open_session(
 
 
 def _impatient_except(name: str, cluster: ClusterSpec) -> ClusterSpec:
+    """Shorten the default timeout of the other nodes. A shared store needs the records of most hosts."""
+    if cluster.pki.shared:
+        return cluster
+
     def impatient(node: NodeSpec) -> NodeSpec:
-        return replace(node, ssh=replace(node.ssh, timeout=min(node.ssh.timeout, BYSTANDER_SECONDS)))
+        is_default = node.ssh.timeout == SshSpec.timeout
+        return replace(node, ssh=replace(node.ssh, timeout=BYSTANDER_SECONDS)) if is_default else node
 
     return replace(
         cluster, nodes=tuple(node if node.name == name else impatient(node) for node in cluster.nodes)

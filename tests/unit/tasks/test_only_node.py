@@ -13,17 +13,17 @@ from etcdctl_remote.tasks import namespace
 INVENTORY = """
 cluster: demo
 version: 3.6.14
-nodes: {n1: 10.0.0.1, n2: 10.0.0.2, n3: {address: 10.0.0.3, ssh: {timeout: 1}}}
+nodes: {n1: 10.0.0.1, n2: 10.0.0.2, n3: {address: 10.0.0.3, ssh: {timeout: 30}}}
 """
 
 
 @pytest.mark.parametrize(
     ("task", "flags", "timeouts"),
     [
-        ("logs", {}, [10, 10, 1]),
-        ("logs", {"node": "n2"}, [2, 10, 1]),
-        ("etcdctl", {"node": "n1", "command": "get a"}, [10, 2, 1]),
-        ("etcdctl", {"node": "n1", "command": "--endpoints=https://n2:2379 auth status"}, [10, 10, 1]),
+        ("logs", {}, [10, 10, 30]),
+        ("logs", {"node": "n2"}, [2, 10, 30]),
+        ("etcdctl", {"node": "n1", "command": "get a"}, [10, 2, 30]),
+        ("etcdctl", {"node": "n1", "command": "--endpoints=https://n2:2379 auth status"}, [10, 10, 30]),
     ],
 )
 def test_only_hosts_that_the_task_needs_get_the_whole_timeout(task, flags, timeouts, tmp_path, monkeypatch):
