@@ -63,7 +63,9 @@ def lab_list(context: Context, output: str = "text") -> None:
     rows = (f"{lab.name}  {node.name}  {node.address}" for lab in labs for node in lab.nodes)
     for lab in others:
         out.note(_describe_foreign_lab(lab))
-    out.result("\n".join(rows) or "there is no lab", {"labs": [_lab_document(lab) for lab in labs]})
+    out.result(
+        "\n".join(rows) or "there is no lab in this folder", {"labs": [_lab_document(lab) for lab in labs]}
+    )
 
 
 @changing_without_question
@@ -119,12 +121,14 @@ def _by_folder(lab_module: ModuleType) -> tuple[list[Lab], list[Lab]]:
 
 
 def _describe_foreign_lab(lab: Lab) -> str:
+    from ..features.lab.hosts import LABEL
+
     hosts = [*lab.nodes, lab.jump] if lab.jump else [*lab.nodes]
     names = " ".join(host.container for host in hosts)
     return (
         f"lab {lab.name} was created in {lab.state.parent.parent}. To remove it, run "
         f"`lab.down --name {lab.name}` there; "
-        f"if that folder was deleted, run `docker rm -fv {names}; docker network prune`"
+        f"if that folder was deleted, run `docker rm -fv {names}; docker network prune --filter label={LABEL}={lab.name}`"
     )
 
 
