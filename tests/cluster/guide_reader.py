@@ -6,8 +6,10 @@ import json
 import re
 import shlex
 import shutil
+import sys
 import time
 from dataclasses import replace
+from pathlib import Path
 
 import yaml
 
@@ -38,6 +40,7 @@ class Reader:
         self.nodes = dict(zip(hosts, lab.nodes, strict=False))
         self.examples = {hosts[name]: node.address for name, node in self.nodes.items()}
         self.examples |= {"/srv/etcd": str(self.folder), "3.6.18": NEWEST}
+        self.examples["/home/alice/.venv/bin"] = str(Path(sys.executable).parent)
 
     def deploy_first_cluster(self):
         init, edit, deploy, *_ = map(self._for_lab, guide_pages.steps(page("first-cluster.md")))
@@ -98,7 +101,7 @@ class Reader:
         if place == "cron":
             if command.startswith("export "):
                 return f"echo {shlex.quote(command)} >>~/cron.env"
-            return f"(cd && . ./cron.env && sh -c {shlex.quote(command)} </dev/null 2>&1) | cat"
+            return f"(cd && PATH=/usr/bin:/bin && . ./cron.env && sh -c {shlex.quote(command)} </dev/null 2>&1) | cat"
         if place in self.nodes:
             login = f"-F none -i {self.lab.key} -o UserKnownHostsFile={self.lab.known_hosts}"
             return f"ssh -qt {login} ops@{self.nodes[place].address} {shlex.quote(command)}"
