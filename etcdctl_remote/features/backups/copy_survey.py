@@ -200,7 +200,7 @@ class CopySurvey:
 
 def rank_if_in_doubt(session: Session, state: ClusterState) -> tuple[ClusterState, CopyRanking | None]:
     """Rank the copies of a cluster that is down, if data is lost or stray. Return the state with advice, and the ranking."""
-    if not is_down(state):
+    if not is_down(session.cluster, state):
         return state, None
     logs = read_logs(session, state, tell=False)
     has_loss = shows_loss(session.cluster, state) or _logs_show_loss(session.cluster, state, logs)

@@ -18,6 +18,7 @@ from functools import partial
 from pathlib import Path
 
 from ...desired.host import schedule
+from ...desired.inventory.abilities import is_managed
 from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.progress import single_stage
@@ -109,7 +110,9 @@ def local_snapshot(session: Session, copy: ChosenBackup, *, dry_run: bool = Fals
         if moved.name == copy.own_name:
             with explain_errors(f"{copy.folder}: the copy cannot be made"):
                 backup = _replay_folder(session, state, moved, copy.folder, dry_run=dry_run)
-            return replace(backup, foreign=copy.foreign)
+            # An attached member's folders were all its own. Its name and URL may be etcd's defaults, which match no node.
+            members = backup.members if is_managed(session.cluster) else {}
+            return replace(backup, members=members, foreign=copy.foreign)
     raise _unknown_name(copy, backups, [moved.name for moved in moved_folders])
 
 

@@ -33,7 +33,7 @@ def refuse_empty(session: Session, state: ClusterState, empty: list[str]) -> Non
 
 def refuse_outvoting(session: Session, state: ClusterState) -> None:
     """Refuse to start a cluster in which a majority with older data could elect a leader, and lose newer writes."""
-    if not (is_down(state) and quorum_has_data(session.cluster, state)):
+    if not (is_down(session.cluster, state) and quorum_has_data(session.cluster, state)):
         return
     logs = read_logs(session, state, tell=False)
     outvoted = outvoted_members(session.cluster, state, logs) or forced_apart(logs)

@@ -34,9 +34,10 @@ class DataDoubt:
     """On the choice between their data and that of the others, and on members that must be replaced or never had data."""
 
 
-def is_down(state: ClusterState) -> bool:
-    """Whether a cluster that has had data is without a quorum."""
-    return not state.may_have_quorum and bool(state.formed or data_loss.with_remains(state))
+def is_down(cluster: ClusterSpec, state: ClusterState) -> bool:
+    """Whether a cluster that has had data is without a quorum. Of an attached one, only the inventory may show that."""
+    has_had_data = state.formed or data_loss.with_remains(state) or (state.installed and cluster.cluster_id)
+    return bool(has_had_data) and not state.may_have_quorum
 
 
 def shows_loss(cluster: ClusterSpec, state: ClusterState) -> bool:

@@ -68,10 +68,11 @@ def test_compose(host):
     assert containers.precious_value(host) == "later"  # the last value that `go_through_trouble` wrote
 
     execute(node, f"{COMPOSE.stop}; rm -r {COMPOSE.data}/member")
-    # An undo has replaced the data of the only backup, so `latest` would refuse.
+    # An undo has replaced the data of the only backup, so `latest` would refuse. What `recover` moved aside is newer.
     (backup,) = host.inventory.with_name("backups").glob("*.db")
-    assert attached.follow_status(host) == f"restore --from {backup.name}"
-    assert containers.precious_value(host) == "kept"  # the value in the backup
+    assert f"`restore --from {backup.name}`" in attached.status(host)["advice"][0]
+    assert attached.follow_status(host).startswith(f"restore --from {node.address}:moved-aside.")
+    assert containers.precious_value(host) == "later"
 
 
 def test_the_data_of_a_container_that_is_gone_is_saved(host):
