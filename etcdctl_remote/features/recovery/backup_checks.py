@@ -103,8 +103,8 @@ def _notes_without_manifest(cluster: ClusterSpec, backup: FetchedBackup) -> Iter
             f"{backup.name} is a member's database file, not a snapshot: it may lack the latest writes, and it has no "
             "checksum that proves it is intact"
         )
-    listed = ", ".join(f"{name} at {urls}" for name, urls in backup.members.items())
-    yield f"members recorded in {backup.name}: {listed or 'none'}"
+    if listed := ", ".join(f"{name} at {urls}" for name, urls in backup.members.items()):
+        yield f"members recorded in {backup.name}: {listed}"
     if _lists_only_strangers(cluster, backup.members):
         yield (
             f"none of these members is in the inventory: this is a backup of another cluster, and {cluster.name} gets "
