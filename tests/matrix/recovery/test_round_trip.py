@@ -38,8 +38,8 @@ def test_backup_is_restored_undone_and_restored_onto_blank_hosts(lab3: Lab, tmp_
 
     # With all hosts wiped, `recover` has nothing to work with, and advises a restore.
     each(lab3.nodes, lambda node: execute(node, drive.MAKE_BLANK))
-    drive.assert_fails(lab3, exit_codes.REFUSED, "restore --from latest", task="recover")
     # The restore of the only backup was undone, so now it must be named.
+    drive.assert_fails(lab3, exit_codes.REFUSED, f"restore --from {backup['name']}", task="recover")
     refused = drive.run(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
     assert refused.code == exit_codes.REFUSED
     assert f"`restore --from {backup['name']}" in refused.err
