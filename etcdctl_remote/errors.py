@@ -12,16 +12,13 @@ import re
 import zlib
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Self, TypeVar
+from typing import TYPE_CHECKING, Self
 
 from .values.codes import Coded, code_of
 
 if TYPE_CHECKING:
     from .values.finding import Finding
     from .values.fix import Fix
-
-_P = TypeVar("_P", bound="Problem")
-_T = TypeVar("_T")
 
 
 class Problem(Exception):
@@ -160,12 +157,6 @@ class Interrupted(Problem):
     code = "interrupted"
 
 
-def unwrap_interrupt(error: BaseException) -> BaseException:
-    """Return the error, or the interrupt behind it: Python 3.11 wraps an interrupt during a class definition."""
-    cause = error.__cause__
-    return cause if isinstance(error, RuntimeError) and isinstance(cause, KeyboardInterrupt) else error
-
-
 class LeftAtQuestion(KeyboardInterrupt):
     """The operator pressed Ctrl-C instead of answering a question, so nothing was changed."""
 
@@ -262,9 +253,9 @@ def _most_serious_kind(problems: Mapping[str, Problem]) -> type[Problem]:
     return Failed
 
 
-def split_answers(
-    answers: Mapping[str, _T | Exception], doing: str
-) -> tuple[dict[str, _T], dict[str, Problem]]:
+def split_answers[T](
+    answers: Mapping[str, T | Exception], doing: str
+) -> tuple[dict[str, T], dict[str, Problem]]:
     """Split what hosts answered into results and problems. Any other exception is a bug, and is raised."""
     failures = {host: answer for host, answer in answers.items() if isinstance(answer, Exception)}
     if bugs := {host: answer for host, answer in failures.items() if not isinstance(answer, Problem)}:
@@ -278,7 +269,7 @@ def set_host(host: str, problem: Problem) -> Problem:
     return problem
 
 
-def mark_unchanged(problem: _P, *lines: str) -> _P:
+def mark_unchanged[P: Problem](problem: P, *lines: str) -> P:
     """Add "nothing was changed" to the problem's message, then any further lines, and return the problem."""
     problem.message = "\n".join((f"{problem.what}; nothing was changed", *lines))
     problem.what = "\n".join((problem.what, *lines))

@@ -135,8 +135,7 @@ def programs(tmp_path_factory: pytest.TempPathFactory) -> Release:
         place = tmp_path_factory.mktemp("release")
         with tarfile.open(archive_or_skip(version)) as tar:
             entries = (entry for entry in tar if Path(entry.name).name in archives.PROGRAMS)
-            tar.extraction_filter = getattr(tarfile, "data_filter", None)  # from Python 3.11.4
-            tar.extractall(place, entries)  # noqa: S202
+            tar.extractall(place, entries, filter="data")
         return next(place.glob("etcd-v*"))
 
     return unpack

@@ -22,6 +22,8 @@ COMMITS = {
     "0.7.0": "9f6b3a3",
 }
 """The commit of each released version, oldest first."""
+FIRST_ON_OUR_PYTHON = "0.7.0"
+"""The libraries that earlier versions locked have no builds for this Python. They run on that of the system."""
 ROOT = Path(__file__).parents[1]
 
 
@@ -57,16 +59,17 @@ def install(version: str, folder: Path) -> Installed:
     environment = folder / version / "environment"
     python = str(environment / "bin/python")
     if not environment.exists():
+        base = sys.executable if version in since(FIRST_ON_OUR_PYTHON) else "/usr/bin/python3"
+        subprocess.run([base, "-m", "venv", "--without-pip", environment], check=True)
         lock = unpack_sources(version, source) / "requirements.lock"
         dependencies = folder / hashlib.sha256(lock.read_bytes()).hexdigest()
         if _pins(lock) <= _pins(ROOT / "requirements.lock"):
             # Its .pth files, which name this checkout, are not read.
             dependencies = Path(sysconfig.get_path("purelib"))
         elif not dependencies.exists():
-            _pip(sys.executable, "--target", dependencies, "--require-hashes", "-r", lock)
-        subprocess.run([sys.executable, "-m", "venv", "--without-pip", environment], check=True)
-        packages = sysconfig.get_path("purelib", "venv", {"base": str(environment)})
-        Path(packages, "dependencies.pth").write_text(f"{dependencies}\n", encoding="utf-8")
+            _pip(python, "--target", dependencies, "--require-hashes", "-r", lock)
+        (packages,) = environment.glob("lib/*/site-packages")
+        (packages / "dependencies.pth").write_text(f"{dependencies}\n", encoding="utf-8")
         _pip(python, "--no-deps", "--no-build-isolation", "--ignore-installed", source)
     return Installed(version, source, (python, "-I"))
 

@@ -33,6 +33,9 @@ jobs:
         with:
           fetch-depth: 0 # tests install the released commits
           persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - uses: mamba-org/setup-micromamba@v2 # for Kubernetes' programs
       - run: sudo CI=true PATH="$PATH" make matrix PART="$PART"
         env:

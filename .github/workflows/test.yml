@@ -17,25 +17,10 @@ jobs:
         with:
           fetch-depth: 0 # tests install the released commits
           persist-credentials: false
-      - run: sudo CI=true bash .ci/run
-
-  unit:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 30
-    strategy:
-      fail-fast: false
-      matrix:
-        python: ["3.11", "3.13", "3.14", "3.15"] # the job `test` has Ubuntu's 3.12
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0
-          persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: ${{ matrix.python }}
-      - run: python -m venv .venv
-      - run: sudo make unit slow
+          python-version-file: .python-version
+      - run: sudo CI=true PATH="$PATH" bash .ci/run
 
   macos:
     runs-on: ${{ matrix.runner }}
@@ -50,7 +35,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.14"
+          python-version-file: .python-version
       - name: Install the wheel
         run: |
           python -m venv .venv

@@ -86,7 +86,7 @@ def _table(text: str, topic: str, width: int) -> Iterator[str]:
     widths = [max(map(len, column)) for column in zip(head, *rows, strict=False)]
     if sum(widths) + 2 * (len(widths) - 1) <= width:
         for row in (head, ["-" * column_width for column_width in widths], *rows):
-            yield "  ".join(map(str.ljust, row, widths)).rstrip()
+            yield "  ".join(map(str.ljust, row, widths, strict=False)).rstrip()
         return
     for row in rows:
         for number, (label, cell) in enumerate(zip(head, row, strict=False)):

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import cache
-from typing import Generic, TypeVar, cast
+from typing import cast
 
 from ..errors import mark_unchanged
 from ..observed.state import ClusterState
@@ -26,17 +26,16 @@ from .session.consent import Consent
 from .session.session import ConfirmedSession, Session
 
 Operation = Callable[[Session, Consent], Plan]
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
-class Executed(Generic[T]):
+class Executed[T]:
     """A plan has run. This is true even if its procedure's `result` is not, such as an empty plan."""
 
     result: T
 
 
-def confirm_and_execute(
+def confirm_and_execute[T](
     session: Session,
     consent: Consent,
     plan: Plan,

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Literal, TypeAlias
+from typing import TYPE_CHECKING, Literal
 
 from ..values.codes import Coded
 from .member.member_state import Endpoint
@@ -199,7 +199,7 @@ class EndpointHealth:
         )
 
 
-HealthAnswer: TypeAlias = tuple[EndpointHealth, Endpoint | None]
+type HealthAnswer = tuple[EndpointHealth, Endpoint | None]
 """A read through one member, and its status if it gave one."""
 
 

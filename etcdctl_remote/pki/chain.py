@@ -4,15 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
-from typing import TypeVar
 
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization
 
 from ..desired.inventory.encoding import as_ascii
-
-E = TypeVar("E", bound=x509.ExtensionType)
 
 
 def load(pem: bytes) -> tuple[x509.Certificate, ...]:
@@ -25,7 +22,7 @@ def pem(certificates: Iterable[x509.Certificate]) -> bytes:
     return b"".join(certificate.public_bytes(serialization.Encoding.PEM) for certificate in certificates)
 
 
-def extension(certificate: x509.Certificate, kind: type[E]) -> E | None:
+def extension[E: x509.ExtensionType](certificate: x509.Certificate, kind: type[E]) -> E | None:
     """Return a certificate's extension of this kind; None if it has none."""
     return next((ext.value for ext in certificate.extensions if isinstance(ext.value, kind)), None)
 
@@ -35,7 +32,7 @@ def is_signed_by(certificate: x509.Certificate, issuer: x509.Certificate) -> boo
     """Whether `issuer` signed `certificate`. The signature is verified: an equal name is not enough."""
     try:
         certificate.verify_directly_issued_by(issuer)
-    except (InvalidSignature, UnsupportedAlgorithm, TypeError, ValueError):
+    except InvalidSignature, UnsupportedAlgorithm, TypeError, ValueError:
         return False
     return True
 

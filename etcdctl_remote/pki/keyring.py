@@ -339,6 +339,6 @@ def _unlock_ssh_key(content: bytes, path: Path, ask: Ask) -> bytes:
         phrase = ask(f"Passphrase of {path}")
     try:
         key = keys.load_ssh_private_key(content, phrase.reveal)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise UsageError(f"the passphrase of {path} is wrong", "run the task again") from None
     return key.private_bytes(keys.Encoding.PEM, keys.PrivateFormat.OpenSSH, keys.NoEncryption())

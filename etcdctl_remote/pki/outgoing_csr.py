@@ -57,7 +57,7 @@ def still_fits(keyed_csr: KeyedCsr, profile: Profile) -> bool:
     try:
         csr = x509.load_pem_x509_csr(keyed_csr.csr)
         key = load_key(keyed_csr.key)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return False
     expected = requested_extensions(profile, key.public_key())
     return (

@@ -177,7 +177,7 @@ def entry(line: str) -> Entry | None:
     """Read one line; None if it is truncated, is not a JSON object, or has a field of the wrong type."""
     try:
         parsed = json.loads(line)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     return parsed if isinstance(parsed, dict) and _is_valid_entry(parsed) else None
 

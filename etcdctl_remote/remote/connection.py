@@ -230,7 +230,7 @@ class Link:
             self._dial_until_answered(LOOPBACK, port, timeout).close()
         except paramiko.ChannelException as error:
             return error.text in NOT_SENT
-        except (OSError, EOFError):
+        except OSError, EOFError:
             return False
         return False
 

@@ -180,7 +180,7 @@ class Feed:
         while data := self.read():
             try:
                 self.channel.sendall(self.piece(data))
-            except (OSError, EOFError):
+            except OSError, EOFError:
                 return
             if self.sent:
                 self.sent(len(data))

@@ -217,7 +217,7 @@ def lock_error(host: str, text: str) -> Problem:
         holder = json.loads(holder_json)
         who, task, since = (untrusted.line(holder[key], 200) for key in ("who", "task", "since"))
         activity = f"{who} has been running {task} since {since}"
-    except (ValueError, KeyError, TypeError, RecursionError):
+    except ValueError, KeyError, TypeError, RecursionError:
         activity = "another run is active"
     return Locked(f"{host}: the cluster is locked: {activity}", hint)
 

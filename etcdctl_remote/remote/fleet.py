@@ -17,7 +17,6 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TypeVar
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..errors import Failed, Problem, gather, split_answers
@@ -31,9 +30,6 @@ from .ssh_config import KnownKey, route
 from .ssh_host import SshHost
 from .sudo import SudoPassword
 from .wire import Timeouts, Unanswered
-
-T = TypeVar("T")
-U = TypeVar("U")
 
 WORKERS = 10
 """Hosts at a time for work that loads this computer."""
@@ -106,7 +102,7 @@ class Fleet:
         fleet.hosts = {name: host for name, host in outcomes.items() if not isinstance(host, Exception)}
         return fleet, {name: error for name, error in failures.items() if isinstance(error, Problem)}
 
-    def each(
+    def each[T](
         self, do: Callable[[Host], T], hosts: Collection[str] | None = None, doing: str = "the step"
     ) -> dict[str, T]:
         """Call `do` for the named hosts, or for all, and return the results by host name.
@@ -122,7 +118,7 @@ class Fleet:
             raise gather(failures, doing)
         return {name: value for name, value in outcomes.items() if not isinstance(value, Exception)}
 
-    def ask(
+    def ask[U, T](
         self, items: Mapping[str, U], do: Callable[[U], T], doing: str
     ) -> tuple[dict[str, T], dict[str, Problem]]:
         """Call `do` for each item. Return the answers, and the problems of the items without one."""
@@ -132,10 +128,10 @@ class Fleet:
         """Return the fleet with only those of these hosts that are connected."""
         return replace(self, hosts={name: host for name, host in self.hosts.items() if name in names})
 
-    def ask_all(self, do: Callable[[Host], T], doing: str) -> tuple[dict[str, T], dict[str, Problem]]:
+    def ask_all[T](self, do: Callable[[Host], T], doing: str) -> tuple[dict[str, T], dict[str, Problem]]:
         return self.ask(self.hosts, do, doing)
 
-    def spread(
+    def spread[U, T](
         self,
         items: Mapping[str, U],
         do: Callable[[U], T],
@@ -243,7 +239,7 @@ def save_terminal_state() -> Callable[[], None]:
     return restore
 
 
-def _attempt(do: Callable[[U], T], item: U) -> T | Exception:
+def _attempt[U, T](do: Callable[[U], T], item: U) -> T | Exception:
     try:
         return do(item)
     except Exception as error:

@@ -37,7 +37,7 @@ def public_blob(path: Path) -> bytes | None:
 def _blob_of_public_file(path: Path) -> bytes | None:
     try:
         return base64.b64decode(read_bounded(path).decode("ascii").split()[1], validate=True)
-    except (OSError, ValueError, IndexError):
+    except OSError, ValueError, IndexError:
         return None
 
 
@@ -55,7 +55,7 @@ def _blob_of_private_file(path: Path) -> bytes | None:
         text = read_bounded(path).decode("ascii")
         body = "".join(line for line in text.splitlines() if line and not line.startswith("-----"))
         data = base64.b64decode(body, validate=True)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     return _first_public_blob(data.removeprefix(MAGIC)) if data.startswith(MAGIC) else None
 

@@ -11,12 +11,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import wraps
 from stat import S_ISREG
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate
 
 from ..local.debug_log import log_work
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 WRITE = 255 << 10  # the most bytes that every OpenSSH takes in one request; fewer, larger requests are faster
 READ = 64 << 10  # the most that every OpenSSH returns for one
@@ -37,7 +34,7 @@ class RemoteFile:
     """Seconds of the epoch, by the server's clock."""
 
 
-def _log_calls(method: Callable[Concatenate[Sftp, P], T]) -> Callable[Concatenate[Sftp, P], T]:
+def _log_calls[**P, T](method: Callable[Concatenate[Sftp, P], T]) -> Callable[Concatenate[Sftp, P], T]:
     @wraps(method)
     def call(session: Sftp, /, *args: P.args, **options: P.kwargs) -> T:
         with log_work(session.host, f"SFTP {method.__name__}"):

@@ -288,7 +288,7 @@ def ask_openssh(host: str, user: str | None, port: int | None, *options: str) ->
             stdin=subprocess.DEVNULL,
             timeout=20,
         )
-    except (FileNotFoundError, PermissionError, subprocess.TimeoutExpired):
+    except FileNotFoundError, PermissionError, subprocess.TimeoutExpired:
         return {}
     if process.returncode:
         stderr = process.stderr.decode("utf-8", "replace").strip()

@@ -3,9 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import ParamSpec
-
-_P = ParamSpec("_P")
 
 
 class Coded(str):
@@ -26,11 +23,11 @@ class Coded(str):
         return self.code, str(self)
 
 
-def reports(code: str) -> Callable[[Callable[_P, Mapping[str, str]]], Callable[_P, dict[str, str]]]:
+def reports[**P](code: str) -> Callable[[Callable[P, Mapping[str, str]]], Callable[P, dict[str, str]]]:
     """Decorate a check that returns a sentence for each host, so that all have this code."""
 
-    def decorate(check: Callable[_P, Mapping[str, str]]) -> Callable[_P, dict[str, str]]:
-        def check_with_code(*args: _P.args, **named: _P.kwargs) -> dict[str, str]:
+    def decorate(check: Callable[P, Mapping[str, str]]) -> Callable[P, dict[str, str]]:
+        def check_with_code(*args: P.args, **named: P.kwargs) -> dict[str, str]:
             return {host: Coded(code, sentence) for host, sentence in check(*args, **named).items()}
 
         return check_with_code

@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from cryptography import x509
 
@@ -31,8 +31,6 @@ from tests.waiting import PATIENCE
 
 from . import secrets
 from .fork_server import ForkedProcess
-
-Observation = TypeVar("Observation")
 
 ROOT = Path(__file__).parents[2]
 PROGRAM = (sys.executable, "-c", "from etcdctl_remote.program import main; main()")
@@ -328,7 +326,7 @@ def start_counts(lab: Lab) -> dict[str, int]:
     return {node.name: int(count) for node, count in zip(lab.nodes, counts, strict=True)}
 
 
-def in_one_term(lab: Lab, observe: Callable[[], Observation]) -> tuple[str, Observation]:
+def in_one_term[Observation](lab: Lab, observe: Callable[[], Observation]) -> tuple[str, Observation]:
     """Call `observe` until no election interrupts it, as a busy machine causes some. Return the leader and the result."""
     for _ in range(10):
         leader, terms = _leader_and_terms(lab)

@@ -56,7 +56,7 @@ def _hash(node: LabNode, revision: int) -> tuple[int, int] | None:
     """Return a member's hash at a revision, and its compact revision; None if it cannot answer yet."""
     try:
         reply = ask_member(node, "endpoint", "hashkv", f"--rev={revision}")[0]["HashKV"]
-    except (Failed, LookupError, ValueError):
+    except Failed, LookupError, ValueError:
         return None
     return reply["hash"], reply.get("compact_revision", 0)
 

@@ -4,12 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TypeVar
 
 from etcdctl_remote.features.lab.image import SUITES
 from tests.lab.archives import BUILT_WITH_GO
-
-Point = TypeVar("Point")
 
 
 @dataclass(frozen=True)
@@ -22,7 +19,7 @@ class Pair:
     every: int
     """This pair takes the point with the index `first`, and from there each `every`-th."""
 
-    def part(self, points: Sequence[Point]) -> Sequence[Point]:
+    def part[Point](self, points: Sequence[Point]) -> Sequence[Point]:
         return points[self.first :: self.every]
 
     def __str__(self) -> str:

@@ -4,17 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from copy import deepcopy
-from typing import TypeVar
 
 import pytest
 
 from etcdctl_remote.plan.step import Plan
 from tests.simulation.cluster import ClusterWorld, Crash, run
 
-World = TypeVar("World", bound=ClusterWorld)
 
-
-def killed_runs(start: World, plan: Callable[[World], Plan]) -> Iterator[World]:
+def killed_runs[World: ClusterWorld](start: World, plan: Callable[[World], Plan]) -> Iterator[World]:
     """Yield copies of a world in which the run was killed after no step, after one, and so on.
 
     A copy is much cheaper than another deploy.

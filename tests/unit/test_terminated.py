@@ -13,12 +13,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from invoke.exceptions import Exit
 
-from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.local.spool import spool
-from etcdctl_remote.tasks.runner.flags import report_problems
-from etcdctl_remote.tasks.runner.open_session import open_journal
 from etcdctl_remote.tasks.runner.signals import RESEND_SECONDS, SAME_SIGNAL_SECONDS, interrupt_on_sigterm
 from tests import exit_codes
 from tests.unit.program import PROGRAM, finish, start
@@ -119,24 +115,6 @@ def test_signal_that_arrives_in_a_finalizer_is_not_lost(number, stall, monkeypat
 
     with pytest.raises(KeyboardInterrupt), interrupt_on_sigterm():
         work()
-
-
-def test_interrupt_while_a_class_is_made_is_not_called_a_bug(folder, capsys):
-    """Python 3.11 wraps an exception from `__set_name__` in a RuntimeError."""
-
-    class Field:
-        def __set_name__(self, owner, name):
-            raise KeyboardInterrupt
-
-    with (
-        pytest.raises(Exit) as ended,
-        report_problems("text"),
-        open_journal(folder / "inventory.yaml", "check", {}, UserInterface()),
-    ):
-        type("Loading", (), {"field": Field()})
-    assert ended.value.code == exit_codes.INTERRUPTED
-    assert journal_entries(folder)[-1]["exit"] == exit_codes.INTERRUPTED
-    assert "Traceback" not in capsys.readouterr().err
 
 
 def test_a_closed_terminal_removes_the_spool_unless_the_run_is_under_nohup(tmp_path: Path) -> None:

@@ -7,12 +7,10 @@ import re
 import unicodedata
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import fields, is_dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 from hypothesis import settings
 from hypothesis import strategies as st
-
-T = TypeVar("T")
 
 ENDS = ("\n", "\r", "\r\n", "\x0b", "\x0c", "\x1c", "\x1d", "\x1e", "\x85", "\u2028", "\u2029", "\0")
 """Every sequence that some parser treats as a line break."""
@@ -112,7 +110,7 @@ def parse_or_none(parser: Callable[[str], Any], text: str) -> Any:
     return result_or_refusal(lambda: parser(text), ValueError)[0]
 
 
-def result_or_refusal(call: Callable[[], T], kind: type[Exception]) -> tuple[T | None, str]:
+def result_or_refusal[T](call: Callable[[], T], kind: type[Exception]) -> tuple[T | None, str]:
     """Return a call's result, or None and the message if it raises `kind`. Any other exception fails the test."""
     try:
         return call(), ""

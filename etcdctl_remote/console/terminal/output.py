@@ -100,7 +100,7 @@ def _may_draw_on(terminal: TextIO) -> bool:
         descriptor = terminal.fileno()
         _, _, _, local_modes, *_ = termios.tcgetattr(descriptor)
         return bool(local_modes & termios.ECHO) and os.tcgetpgrp(descriptor) == os.getpgrp()
-    except (OSError, ValueError, termios.error):
+    except OSError, ValueError, termios.error:
         return False
 
 

@@ -282,7 +282,7 @@ def line_of(path: Path, name: str) -> str:
     """Return the file and line of a node; only the file if the line cannot be found."""
     try:
         place = read_document(path).node(name)
-    except (OSError, errors.UsageError):
+    except OSError, errors.UsageError:
         place = None
     return f"{path.name}:{place.key.start_mark.line + 1}" if place else path.name
 

@@ -7,7 +7,6 @@ from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import CommandFailed, Problem, Refused, SudoFailed
@@ -31,7 +30,6 @@ from .release import check_archives, check_offers
 from .storage import room_to_join
 from .unit import can_lint, lint
 
-T = TypeVar("T")
 Sent = Callable[[int], None]  # tells the progress display that this many more items are finished
 
 
@@ -152,7 +150,7 @@ def _with_firewalls(fleet: Fleet, facts: Mapping[str, Facts], trials: Iterable[T
     }
 
 
-def _on_each(
+def _on_each[T](
     fleet: Fleet, names: Collection[str], scope: Scope, title: str, work: Callable[[Host], T]
 ) -> tuple[dict[str, T], list[CheckResult]]:
     """Do a slow part on these hosts at once. Return the result of each host, and a failure for those that gave none."""

@@ -46,7 +46,7 @@ class HostNote:
             if words[0] == _ENDED:
                 return cls.ended(check_stamp(words[1]))
             return cls(check_stamp(words[0]), tuple(words[1:]))
-        except (IndexError, ValueError):
+        except IndexError, ValueError:
             return None
 
     @property

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import TypeVar
 
 from ...observed.diagnosis.member_lists import lists_differ
 from ...observed.diagnosis.other_clusters import describe_other_data
@@ -24,10 +23,8 @@ SHORT_SETTLE = 3.0
 INTERVAL = 0.3
 """Seconds between two observations."""
 
-T = TypeVar("T")
 
-
-def look_again(
+def look_again[T](
     look: Callable[[], T],
     doubt: Callable[[T], object],
     tell: Callable[[str], None],

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Self
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Problem, UsageError, none_reached
@@ -28,8 +28,6 @@ if TYPE_CHECKING:
     from ...plan.journal import Journal
     from ...plan.step import Plan, Stage, Step
     from .observer import Observer
-
-Answer = TypeVar("Answer")
 
 
 def _our_observer(*arguments: Any) -> Observer:
@@ -222,7 +220,7 @@ class ConfirmedSession(Session):
         self.allowing(*map(type, undo.steps)).execute(undo)
 
 
-def ask_first_member(session: Session, question: Callable[[MemberApi], Answer]) -> Answer | None:
+def ask_first_member[Answer](session: Session, question: Callable[[MemberApi], Answer]) -> Answer | None:
     """Return the answer of the first member that gives one, or None. This needs no observation, and can run beside one."""
     connections = session.contact.connections
     if connections is None:

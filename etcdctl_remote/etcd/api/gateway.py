@@ -12,7 +12,7 @@ import zlib
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from ...errors import CLOSED, Problem
 from ...local.debug_log import LoggedWork, log_work
@@ -20,8 +20,6 @@ from ...remote.host import Tunnel
 from ...values.secret import Login
 from .responses import DENIAL, DIAL_SECONDS, LIMIT, Incoming, begin_response, body_of
 from .stream import stream_over
-
-C = TypeVar("C", bound="Tunnel | MemberApi")
 
 ERRORS = (OSError, EOFError, http.client.HTTPException, ValueError, RecursionError, zlib.error, Problem)
 """Everything a request can raise, also for deeply nested JSON. After a PermissionError, retrying does not help."""
@@ -140,7 +138,7 @@ class Gateway:
 
 
 @contextmanager
-def close_on_failure(connection: C) -> Iterator[C]:
+def close_on_failure[C: Tunnel | MemberApi](connection: C) -> Iterator[C]:
     try:
         yield connection
     except BaseException:

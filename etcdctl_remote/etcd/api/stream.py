@@ -7,21 +7,17 @@ import ssl
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TypeVar
 
 from ...desired.inventory.value_checks import is_ip_address
 from ...local.debug_log import log_work
 from ...remote.host import Tunnel
 
-T = TypeVar("T")
 DEADLINE_FACTOR = 5
 """A whole handshake or response may take this many read timeouts, so that a slow trickle times out too."""
 PROBE_NAME = "etcdctl-remote"
 """The TLS server name that we send to an IP address. etcd logs it when it rejects us, so we can recognise those lines."""
 PROBE_USER = f"{PROBE_NAME}-probe"
 """The unknown user as whom we log in, to see whether auth is on. etcd logs that too."""
-_CHAIN = "get_unverified_chain"  # the method that returns the other side's chain
-_DER = 2  # the value of `_ssl.ENCODING_DER`
 
 
 class Stream:
@@ -57,17 +53,9 @@ class Stream:
         return self._tls.getpeercert(binary_form=True)
 
     @property
-    def chain(self) -> tuple[bytes, ...] | None:
-        """The chain that the other side sent (DER), its own certificate first; None if this Python cannot tell.
-
-        Before Python 3.13 only the private `_sslobj` has the method, and it returns objects instead of bytes.
-        """
-        inner = getattr(self._tls, "_sslobj", None)
-        get_chain = getattr(self._tls, _CHAIN, None) or getattr(inner, _CHAIN, None)
-        chain = get_chain() if get_chain else None
-        if chain is None:
-            return None
-        return tuple(cert if isinstance(cert, bytes) else cert.public_bytes(_DER) for cert in chain)
+    def chain(self) -> tuple[bytes, ...]:
+        """The chain that the other side sent (DER), its own certificate first."""
+        return tuple(self._tls.get_unverified_chain())
 
     def send(self, data: bytes) -> None:
         """Send all of a short message."""
@@ -80,10 +68,10 @@ class Stream:
         """
         try:
             return self._pump(lambda: self._tls.read(1 << 14))
-        except (ssl.SSLZeroReturnError, ssl.SSLEOFError):
+        except ssl.SSLZeroReturnError, ssl.SSLEOFError:
             return b""
 
-    def _pump(self, call: Callable[[], T]) -> T:
+    def _pump[T](self, call: Callable[[], T]) -> T:
         """Repeat a TLS call until it succeeds, and meanwhile move bytes between its two buffers and the tunnel."""
         while True:
             try:
@@ -114,7 +102,7 @@ class PlainStream:
     """One connection without TLS. It carries a `Stream`, or replaces one for the http ports of an adopted cluster."""
 
     certificate = None
-    chain = None
+    chain = ()
     version = ""
 
     def __init__(self, tunnel: Tunnel, timeout: float) -> None:

@@ -117,7 +117,7 @@ def _read_credentials(host: Host, etcd: RunningEtcd) -> dict[Slot, Credential]:
         keys = read_files(host, etcd.pid, "whole", paths, secret=bool(files))
     try:
         pems = [key_pem(load_key(Secret(key))) for key in keys]
-    except (ValueError, TypeError):  # the error's text could contain a key
+    except ValueError, TypeError:  # the error's text could contain a key
         raise Refused(f"{host.name}: a key of the member is encrypted, or is neither RSA nor ECDSA") from None
     return {
         (host.name, kind): Credential(file.pem, pem)

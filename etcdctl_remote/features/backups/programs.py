@@ -83,7 +83,7 @@ def _unpack(archive: Path, names: tuple[str, ...], folder: Path) -> None:
 
 
 def _files_in(archive: Path) -> Iterator[tuple[str, IO[bytes]]]:
-    """Yield each file's path and content. We avoid `extract`: in Debian 12's Python it has no `filter` for unsafe paths."""
+    """Yield each file's path and content. No path of the archive is used to write."""
     if archive.suffix == ".zip":
         with zipfile.ZipFile(archive) as zipped:
             for path in zipped.namelist():

@@ -13,7 +13,7 @@ from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
-from typing import Literal, TypeVar
+from typing import Literal
 from zlib import crc32
 
 from ...desired.host import schedule
@@ -34,7 +34,6 @@ from ...values.quantities import size
 from .steps.schedule import InstallTimer, TakeBackup
 from .stored.on_nodes import OnNode, read_node_schedule
 
-Values = TypeVar("Values", Schedule, ScheduleSpec)
 Wanted = ScheduleSpec | Literal[False]
 """The schedule that the hosts are to have; False for none."""
 LATE_AFTER_INTERVALS = 2
@@ -44,7 +43,7 @@ _REMOVE_AGAIN = (
 )
 
 
-def overridden(base: Values, request: ScheduleSpec) -> Values:
+def overridden[Values: (Schedule, ScheduleSpec)](base: Values, request: ScheduleSpec) -> Values:
     """Return `base` with the values that `request` sets."""
     return replace(base, **{name: value for name, value in asdict(request).items() if value is not None})
 

@@ -121,7 +121,7 @@ def _load_key(content: Secret, path: Path, passphrase: Ask) -> object:
         ) from None
     try:
         return load(content.reveal, phrase.reveal)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise ValueError("cannot be decrypted: the passphrase is wrong, or the file is damaged") from None
 
 

@@ -8,7 +8,6 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from contextlib import closing
 from dataclasses import dataclass, replace
-from typing import TypeVar
 
 from ... import scripts
 from ...desired.etcd.logs import only_files
@@ -33,8 +32,6 @@ from .evidence import Evidence, MemberEvidence, Samples
 from .outages import with_outages, with_stop_signals
 from .rules import FoundCause, causes
 from .timeline import Moment, timeline
-
-T = TypeVar("T")
 
 SAMPLE_SECONDS = 4  # seconds between the two samples
 DEADLINE = 10.0
@@ -73,10 +70,10 @@ def diagnose(session: Session, since: int) -> Findings:
     deadline = time.monotonic() + DEADLINE
     gaps = [f"{name}: {message_without_host(name, problem)}" for name, problem in session.unreachable.items()]
 
-    def read_all(subject: str, read: Callable[[Host], T]) -> dict[str, tuple[str, Future[T]]]:
+    def read_all[T](subject: str, read: Callable[[Host], T]) -> dict[str, tuple[str, Future[T]]]:
         return {name: (f"{name}: {subject}", start_in_background(read, host)) for name, host in hosts.items()}
 
-    def await_result(subject: str, future: Future[T], otherwise: T) -> T:
+    def await_result[T](subject: str, future: Future[T], otherwise: T) -> T:
         """Wait until the deadline. A failure is noted in `gaps`; `subject` is like `node1: etcd's log`."""
         try:
             return future.result(max(0.0, deadline - time.monotonic()))

@@ -5,15 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Literal, TypeVar
+from typing import Literal
 
 from docker.models.containers import Container
 
 from ...local.background import in_parallel
 from .engine import connect
-
-T = TypeVar("T")
-R = TypeVar("R")
 
 
 @dataclass(frozen=True)
@@ -93,6 +90,6 @@ class Lab:
         return {node.name: node for node in self.hosts}[name]
 
 
-def each(things: Sequence[T], do: Callable[[T], R]) -> list[R]:
+def each[T, R](things: Sequence[T], do: Callable[[T], R]) -> list[R]:
     """Run `do` on all things in parallel, and return the results in order. The first failure is raised at the end."""
     return in_parallel(do, things, workers=8)

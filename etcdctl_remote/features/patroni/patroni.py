@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
-from typing import TypeVar
 
 from ... import scripts
 from ...desired.inventory.model import Version
@@ -22,8 +21,6 @@ from ...remote.host import Command, Host
 from ...values.dangers import Circumstance, Danger
 from ..auth import admin
 
-Answer = TypeVar("Answer")
-
 _NEEDS_LOGIN = (Version(3, 4, 42), Version(3, 5, 28), Version(3, 6, 9))
 """The first etcd patches in which the member list and lease renewals need a login.
 
@@ -39,7 +36,7 @@ _STAYS_DENIED = (
 )
 
 
-def ask(session: Session, question: Callable[[MemberApi], Answer], *, again: bool = True) -> Answer:
+def ask[Answer](session: Session, question: Callable[[MemberApi], Answer], *, again: bool = True) -> Answer:
     """Ask the members that served when they were last seen, until one answers; Failed if none does.
 
     With `again`, the attempts are repeated for some seconds.

@@ -7,7 +7,6 @@ from contextlib import closing
 from dataclasses import dataclass, field, replace
 from hashlib import sha256
 from pathlib import Path
-from typing import TypeVar
 
 from ...engine.session.session import Session
 from ...errors import Failed, Refused, UsageError, error_text
@@ -35,8 +34,6 @@ _REVISION_ERRORS = {
     "required revision has been compacted": "was compacted; run again without `--revision`, to look for a backup",
     "required revision is a future revision": "has not been reached yet",
 }
-
-_T = TypeVar("_T")
 
 
 class TooManyKeys(Refused):
@@ -111,7 +108,7 @@ class KeyReader:
     def names(self, selection: Selection, revision: int = 0) -> Iterator[bytes]:
         return self._ask(lambda etcd: keys.names(etcd, selection, revision), revision)
 
-    def _ask(self, question: Callable[[MemberApi], Iterator[_T]], revision: int) -> Iterator[_T]:
+    def _ask[T](self, question: Callable[[MemberApi], Iterator[T]], revision: int) -> Iterator[T]:
         try:
             with closing(self.connect()) as etcd:
                 yield from question(etcd)

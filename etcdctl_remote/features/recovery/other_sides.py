@@ -144,7 +144,7 @@ def _find_diverged_hosts(
             has_older_log = logs[node].rank < logs[chosen].rank
             if apart_by_ids or _have_diverged(kept, given_up, has_older_log=has_older_log):
                 yield node, other_keys(read_digests(given_up.path), read_digests(kept.path))
-        except (Failed, Damaged, Malformed):
+        except Failed, Damaged, Malformed:
             if apart_by_ids or describe_split(downloads.state):
                 yield node, None
 

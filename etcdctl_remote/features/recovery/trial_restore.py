@@ -32,7 +32,7 @@ def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> D
     try:
         with single_stage(session, "test restore, before anything is changed", size, site.place) as sent:
             restored = site.restore(source.path, sent)
-    except (NoRoom, Refused):
+    except NoRoom, Refused:
         if not dry_run and any(host.unit.running for host in site.state.hosts.values()):
             raise
         session.ui.skips("whether the backup passes a test restore")

@@ -63,7 +63,7 @@ def write_snapshots(session: ConfirmedSession, checkpoint: Plan) -> None:
     """
     try:
         session.execute(checkpoint)
-    except (Interrupted, Locked):
+    except Interrupted, Locked:
         raise
     except Problem as problem:
         try:

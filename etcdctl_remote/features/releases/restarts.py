@@ -109,7 +109,7 @@ def add_versions_to_errors(session: Session, cluster: ClusterSpec, before: Clust
     """Add each member's current version to an error, unless nothing has changed since `before`."""
     try:
         yield
-    except (Locked, Interrupted):
+    except Locked, Interrupted:
         raise
     except Problem as problem:
         try:

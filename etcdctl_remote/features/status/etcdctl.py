@@ -132,7 +132,8 @@ def _means(words: Iterable[str], command: str) -> bool:
     """Whether the words mean this command. etcdctl also accepts prefixes: `mem rem`."""
     verbs = command.split()
     typed = tuple(itertools.islice(_positional_words(words), len(verbs)))
-    return len(typed) == len(verbs) and all(map(str.startswith, verbs, typed))  # each word begins its verb
+    each_begins_its_verb = all(map(str.startswith, verbs, typed, strict=False))
+    return len(typed) == len(verbs) and each_begins_its_verb
 
 
 def _positional_words(words: Iterable[str]) -> Iterator[str]:

@@ -76,5 +76,5 @@ def _entry(node: str, line: str) -> Entry | None:
         text = bytes(message).decode("utf-8", "replace") if isinstance(message, list) else str(message)
         timestamp = untrusted.digits(str(fields["__REALTIME_TIMESTAMP"]), MAX_TIMESTAMP)
         return timestamp, node, without_secrets(text)
-    except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+    except ValueError, KeyError, TypeError, AttributeError, RecursionError:
         return None

@@ -113,7 +113,7 @@ def document(value: bytes) -> dict[str, Any]:
     """Read a JSON object; return an empty one if the value is anything else."""
     try:
         parsed = json.loads(value)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
     return parsed if isinstance(parsed, dict) else {}
 

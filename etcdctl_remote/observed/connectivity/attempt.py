@@ -210,11 +210,10 @@ def exchange(tunnel: Tunnel, address: str, request: PortRequest) -> Reply:
     stream = stream_over(tunnel, request.context, request.server_name or address, request.seconds)
     try:
         stream.handshake()
-        intermediates = None if stream.chain is None else b"".join(map(_pem, stream.chain[1:]))
         reply = replace(
             reply,
             certificate=_pem(stream.certificate),
-            intermediates=intermediates,
+            intermediates=b"".join(map(_pem, stream.chain[1:])),
             tls_version=stream.version,
         )
         stream.begin()
@@ -249,7 +248,7 @@ def _send(stream: AnyStream, data: bytes) -> None:
     """Send a request. If the other side has already closed, what it sent before can still be read."""
     try:
         stream.send(data)
-    except (ssl.SSLError, TimeoutError):
+    except ssl.SSLError, TimeoutError:
         raise
     except OSError:
         return

@@ -121,7 +121,7 @@ def parse(entry: str) -> Line | None:
         if isinstance(message, list):  # not UTF-8: journald gives it as numbers
             message = bytes(message).decode("utf-8", "replace")
         at = untrusted.digits(record.get("__REALTIME_TIMESTAMP", "0")) / 1e6
-    except (ValueError, LookupError, TypeError, RecursionError):
+    except ValueError, LookupError, TypeError, RecursionError:
         return None
     if not (message and isinstance(message, str)) or PROBE_USER in message or is_shell_trace(message):
         return None
@@ -129,7 +129,7 @@ def parse(entry: str) -> Line | None:
     start = str(record.get("_SYSTEMD_INVOCATION_ID") or "")
     try:
         fields = json.loads(message) if message.startswith("{") else {}
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         fields = {}
     if "INVOCATION_ID" in record or record.get("_PID") == "1":  # systemd's own line about the unit
         return Line(str(record.get("INVOCATION_ID", "")), message, at=at, by_systemd=True)

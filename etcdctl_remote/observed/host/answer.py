@@ -10,7 +10,6 @@ import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import dropwhile
-from typing import TypeVar
 
 from ...desired.etcd.release import arch_of
 from ...desired.host import identity
@@ -28,8 +27,6 @@ from .disk import disk, inodes, mounts
 from .file_state import Marker, PathState
 from .foreign import foreign
 from .unit_state import ClearedKey, UnitConfig, UnitState
-
-T = TypeVar("T")
 
 
 def parse(node: str, output: str) -> HostState:
@@ -311,7 +308,7 @@ def _lists_from_memory(state: HostState) -> bool:
     return version.startswith("3.4.") or not version
 
 
-def _read(reader: Callable[[str], T | None], lines: list[str]) -> tuple[T | None, str]:
+def _read[T](reader: Callable[[str], T | None], lines: list[str]) -> tuple[T | None, str]:
     """Read the result of one call, or the reason why there is none. `lines` is the exit code, then the output."""
     try:
         result = reader(_json(lines)) if lines[0] == "0" else None

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field, replace
 from datetime import datetime
 from functools import cache
-from typing import Annotated, Any, Literal, TypeVar, cast
+from typing import Annotated, Any, Literal, cast
 
 from pydantic import AfterValidator, Field, TypeAdapter
 
@@ -29,7 +29,6 @@ Number = Annotated[int, Field(ge=0, le=untrusted.MAX_INT64)]
 MAX_WORK_NUMBER = 10**9
 MAX_UNFINISHED = 50
 MAX_EARLIER = 16  # earlier values of one key; an older one counts as new
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -183,7 +182,7 @@ def _adapter(kind: type) -> TypeAdapter[Any]:
     return TypeAdapter(kind)
 
 
-def _parse(kind: type[T], text: str) -> T | None:
+def _parse[T](kind: type[T], text: str) -> T | None:
     try:
         parsed: T = _adapter(cast(type, kind)).validate_json(text)
     except ValueError:

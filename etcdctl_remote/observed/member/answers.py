@@ -16,7 +16,7 @@ from concurrent.futures import Future
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from ...desired.inventory.model import ClusterSpec
 from ...etcd.api.gateway import (
@@ -58,8 +58,6 @@ _NUMBERS = _IDS | _POSITIONS | {"dbSize", "dbSizeInUse"}
 PATH = "/debug/vars"
 """etcd 3.4 to 3.7 serve it on the client port, without a login."""
 _ID = re.compile(r"[0-9a-f]{1,16}")
-C = TypeVar("C", bound=MemberApi)
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -231,17 +229,17 @@ def replicated_ids(page: str) -> frozenset[int]:
     try:
         progress = json.loads(page)["raft.status"]["progress"]
         return frozenset(int(untrusted.matching(_ID, id), 16) for id in progress)
-    except (ValueError, LookupError, TypeError, RecursionError):
+    except ValueError, LookupError, TypeError, RecursionError:
         return frozenset()
 
 
-class Pool(Generic[C]):
+class Pool[C: MemberApi]:
     """One idle connection for each member. Safe to use from several threads."""
 
     def __init__(self) -> None:
         self._idle: dict[Hashable, C] = {}
 
-    def use(self, member: Hashable, connect: Callable[[], C], request: Callable[[C], T]) -> T | None:
+    def use[T](self, member: Hashable, connect: Callable[[], C], request: Callable[[C], T]) -> T | None:
         """Make a request over the idle connection, or else over a new one; None if both fail."""
         if idle := self._idle.pop(member, None):
             with suppress(*ERRORS):  # its etcd may have restarted since
@@ -258,7 +256,7 @@ class Pool(Generic[C]):
         if not is_kept:
             connection.close()
 
-    def _request_over(self, member: Hashable, connection: C, request: Callable[[C], T]) -> T:
+    def _request_over[T](self, member: Hashable, connection: C, request: Callable[[C], T]) -> T:
         with close_on_failure(connection):
             answer = request(connection)
         self.keep(member, connection)

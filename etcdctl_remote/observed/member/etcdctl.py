@@ -216,7 +216,7 @@ def _logged_cause(line: str) -> str:
     """Return the cause inside one line of JSON, a log entry or a health answer; empty if it has none."""
     try:
         entry = json.loads(line)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return ""
     entry = entry[0] if isinstance(entry, list) and entry else entry
     return _unwrap_cause(str(entry.get("error") or "")) if isinstance(entry, dict) else ""

@@ -120,7 +120,7 @@ def _is_up(host: Host, link: PeerLink, context_of: PeerContext) -> bool:
         return not all_blocked
     try:
         context = context_of(link.node)
-    except (Problem, OSError):
+    except Problem, OSError:
         return False
     return context is not None and any(
         _peer_accepts(host, url, context) and _dials_directly(host, link.pid, url) for url in link.urls

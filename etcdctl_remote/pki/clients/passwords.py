@@ -33,7 +33,7 @@ def read(store: Store) -> dict[str, Login]:
             name: Login(str(entry["user"]), Secret(entry["password"].encode()))
             for name, entry in entries.items()
         }
-    except (ValueError, LookupError, TypeError, AttributeError):  # the error's text could contain a password
+    except ValueError, LookupError, TypeError, AttributeError:  # the error's text could contain a password
         raise UsageError(f"the passwords in {store.root} are damaged", RESTORE) from None
 
 

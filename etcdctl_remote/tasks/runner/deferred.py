@@ -4,13 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import cache
-from typing import Generic, ParamSpec, TypeVar
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
-class Deferred(Generic[P, T]):
+class Deferred[**P, T]:
     """A function that is imported at its first call, or earlier by `load`, which runs during the SSH logins.
 
     Put `@Deferred` on a loader that imports the real function and returns it. Calling the result calls the real function.

@@ -24,7 +24,7 @@ from invoke.parser.argument import Argument
 from invoke.tasks import Task
 
 from ...console.terminal.std_streams import ensure_streams
-from ...errors import BadInventory, Failed, Interrupted, LeftAtQuestion, Problem, UsageError, unwrap_interrupt
+from ...errors import BadInventory, Failed, Interrupted, LeftAtQuestion, Problem, UsageError
 from ...values.secret import redact
 from .inventory_choice import ENVIRONMENT, choose_inventory
 from .last_lines import ending_with_unfinished
@@ -116,13 +116,13 @@ def report_problems(output: str, *, changes: bool = False) -> Iterator[None]:
     """Show a problem in the chosen format, and exit with its code. With `changes`, Ctrl-C also says how to continue."""
     try:
         yield
-    except (Exit, BrokenPipeError):
+    except Exit, BrokenPipeError:
         raise
     except (Exception, KeyboardInterrupt) as error:
         from ...console.terminal.failures import show
         from ...console.terminal.output import Output
 
-        problem = _problem(unwrap_interrupt(error), changes)
+        problem = _problem(error, changes)
         # Task names in backticks get `-i FILE`. But in a message about the inventory, `backup` names a section.
         not_tasks = ("backup",) if isinstance(problem, BadInventory) else ()
         show(Output("json" if output == "json" else "text", commands=commands(but=not_tasks)), problem)

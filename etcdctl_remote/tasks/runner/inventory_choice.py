@@ -22,7 +22,7 @@ def choose_inventory(flag_value: str) -> Path:
     try:
         path = Path(chosen).expanduser()
         mode = path.stat().st_mode
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         raise UsageError(
             f"{path}: no such file",
             "go to the folder of your inventory, or give its path with -i; for a new cluster, run "

@@ -13,7 +13,7 @@ from ...desired.inventory import reader
 from ...desired.inventory.model import ClusterSpec, NodeSpec, SshSpec
 from ...engine.session.task_policy import StoreUse, TaskPolicy, read_policy, refuse_attached
 from ...engine.session.user_interface import UserInterface
-from ...errors import Interrupted, Problem, Unreachable, unwrap_interrupt
+from ...errors import Interrupted, Problem, Unreachable
 from ...pki.keyring import Keyring, Passphrase
 from .deferred import Deferred, load
 
@@ -134,7 +134,7 @@ def _record_run(
         journal.end(problem.exit_code, str(problem), problem.code)
         raise
     except BaseException as error:
-        if isinstance(unwrap_interrupt(error), KeyboardInterrupt):
+        if isinstance(error, KeyboardInterrupt):
             journal.end(130, "interrupted", Interrupted.code)
         else:
             journal.end(1, f"{type(error).__name__}: {error}", "bug")

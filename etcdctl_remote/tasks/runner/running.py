@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import wraps
 from inspect import Parameter, Signature, signature
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from invoke.context import Context
 from invoke.exceptions import Exit
@@ -32,8 +32,6 @@ if TYPE_CHECKING:
     from ...plan.step import Note, Plan
 
     Operation = Callable[[Session, Consent], Plan]
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -120,7 +118,7 @@ def screen(output: str) -> Output:
     return Output("json" if output == "json" else "text", commands=commands())
 
 
-def look(
+def look[T](
     task: str,
     operation: Callable[[Session], T],
     inventory: str,

@@ -103,7 +103,7 @@ def from_file(text: str) -> dict[str, str]:
     """Read a config file. With one, etcd ignores all flags and variables, and it ignores keys that it does not know."""
     try:
         data = yaml.safe_load(text)
-    except (yaml.YAMLError, RecursionError, ValueError, OverflowError):
+    except yaml.YAMLError, RecursionError, ValueError, OverflowError:
         raise ValueError("its config file is not valid YAML") from None
     if not isinstance(data, dict):
         raise ValueError("its config file is not a map of settings")

@@ -19,7 +19,7 @@ from datetime import timedelta
 from functools import cached_property, partial
 from io import BufferedReader
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from ....desired.inventory.backup_locations import StoreAddress
 from ....errors import Failed, Problem, Refused, UsageError
@@ -44,7 +44,6 @@ if TYPE_CHECKING:
 
     from .amazon import AmazonLogin
 
-T = TypeVar("T")
 
 PART = 8 << 20
 """The usual size of a part, and that of the largest file that is sent in one request."""
@@ -252,7 +251,7 @@ class Bucket:
             fetch_piece = partial(obstore.get_range, self._data_client, name, start=start, end=end)
             take(bytes(self._request("get", f"{name} cannot be fetched", fetch_piece)))
 
-    def _request(self, verb: str, failure: str, send: Callable[[], T], fleet: Fleet | None = None) -> T:
+    def _request[T](self, verb: str, failure: str, send: Callable[[], T], fleet: Fleet | None = None) -> T:
         """Call `send` in a thread, and translate the library's errors. `verb` is for the log; `failure` begins a message."""
         from obstore.exceptions import BaseError
 

@@ -14,7 +14,7 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import BinaryIO, TypeVar
+from typing import BinaryIO
 
 from ....desired.inventory.backup_locations import StoreAddress
 from ....desired.inventory.model import SshSpec
@@ -37,8 +37,6 @@ from ..stored.local_files import (
     piece_writer,
 )
 from .store import Check, Sent, visible_files
-
-T = TypeVar("T")
 
 PAUSES = (0.5, 2.0, 5.0, 15.0)
 """Seconds before each retry after a lost connection. The sequence restarts whenever the transfer has advanced."""
@@ -140,7 +138,7 @@ class SftpFolder:
                 channel.shutdown_write()
                 with channel.makefile("rb") as output:
                     match = _SHA256_IN_OUTPUT.search(output.read(MAX_HASH_OUTPUT).decode("utf-8", "replace"))
-        except (Unreachable, OSError):
+        except Unreachable, OSError:
             if not self._link.alive:
                 raise
             match = None
@@ -150,7 +148,7 @@ class SftpFolder:
         server.read(path, 0, checksum.update)
         return checksum.hexdigest()
 
-    def _run_with_retries(self, action: Callable[[Sftp], T], progress: Callable[[], int] = lambda: 0) -> T:
+    def _run_with_retries[T](self, action: Callable[[Sftp], T], progress: Callable[[], int] = lambda: 0) -> T:
         """Run `action`, and again over a new connection if that is lost. `progress` returns the bytes transferred so far."""
         waits = iter(self.pauses)
         last_progress = progress()
@@ -158,7 +156,7 @@ class SftpFolder:
             try:
                 with self._connect().sftp() as server:
                     return action(server)
-            except (HostKeyRefused, LoginFailed):
+            except HostKeyRefused, LoginFailed:
                 raise
             except Unreachable:
                 if progress() > last_progress:

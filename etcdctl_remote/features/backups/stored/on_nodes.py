@@ -120,7 +120,7 @@ def _last_log_line(lines: list[str]) -> tuple[str, datetime | None]:
         message = line(entry["MESSAGE"])
         microseconds = entry["__REALTIME_TIMESTAMP"]
         return message, parse_time(seconds=microseconds[:-6])  # drop six digits to get seconds
-    except (LookupError, ValueError, TypeError, RecursionError):
+    except LookupError, ValueError, TypeError, RecursionError:
         return "", None
 
 

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from itertools import islice
 from pathlib import Path
-from typing import IO, NamedTuple, TypeVar
+from typing import IO, NamedTuple
 
 from ....errors import Damaged, Refused
 from ....local.spool import refuse_full
@@ -45,8 +45,6 @@ _UNSUPPORTED = {
 }
 _ZIP_ENCRYPTED_FLAG = 1
 _ERRORS = (OSError, EOFError, ValueError, RuntimeError, zlib.error, zipfile.BadZipFile, tarfile.TarError)
-
-T = TypeVar("T")
 
 
 class _File(NamedTuple):
@@ -97,7 +95,7 @@ def _untar(path: Path, sent: Sent) -> None:
         _take_snapshot(path, [_File(entry.name, partial(extract, entry)) for entry in files], sent)
 
 
-def _list_within_limit(path: Path, entries: Iterable[T]) -> list[T]:
+def _list_within_limit[T](path: Path, entries: Iterable[T]) -> list[T]:
     first_entries = list(islice(entries, ENTRIES + 1))
     if len(first_entries) > ENTRIES:
         raise _unreadable(path, f"holds more than {ENTRIES} files")

@@ -60,7 +60,7 @@ def decode(value: bytes) -> tuple[Fields, Fields]:
         return Fields(envelope.text((1, "typeMeta"))), Fields(envelope.text((2, "raw")))
     try:
         document = Fields(json.loads(value) if value.startswith(b"{") else None)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         document = Fields()
     return document, document
 

@@ -84,7 +84,7 @@ class NodeReader:
                 self._record_failure(NOT_LISTENING, down=True)
             except PermissionError as error:
                 self._record_failure(str(error.strerror))
-            except (OSError, Problem):
+            except OSError, Problem:
                 self._record_failure("its host does not answer")
                 return
             else:

@@ -54,15 +54,6 @@ def test_drill_programs_are_unpacked_only_once(tmp_path: Path, version: Version,
     assert [path.name for path in folder.parent.iterdir()] == [folder.name]
 
 
-def test_unpacked_without_extraction_filters(tmp_path, monkeypatch):
-    """Debian 12's Python 3.11.2 has no extraction filters, and every backup and restore unpacks a release."""
-    extract = tarfile.TarFile.extract
-    # This `extract` has no parameter `filter`.
-    monkeypatch.setattr(tarfile.TarFile, "extract", lambda tar, member, path="": extract(tar, member, path))
-    folder = unpack_local_programs(release(tmp_path / "etcd.tar.gz"), NEW, tmp_path / "cache")
-    assert (folder / "etcdutl").read_text() == "etcdutl"
-
-
 def test_missing_archive_or_unknown_architecture_gives_no_programs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -104,7 +104,7 @@ def test_second_prune_deletes_nothing(backups: list[Manifest], policy: KeepSpec)
 def test_larger_keep_counts_never_delete_more(
     backups: list[Manifest], first: KeepSpec, second: KeepSpec
 ) -> None:
-    larger = KeepSpec(*map(max, astuple(first), astuple(second)))
+    larger = KeepSpec(*map(max, astuple(first), astuple(second), strict=True))
     assert kept_names(backups, first) | kept_names(backups, second) <= kept_names(backups, larger)
 
 
