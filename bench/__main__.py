@@ -1,7 +1,5 @@
 """Measure: `python -m bench [--rounds N] [--part PART] [--sizes SIZE …] [--json FILE] …`."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

@@ -3,8 +3,6 @@
 The baseline is a login to all hosts, which no task can beat. The other parts compare single tasks with their plain way.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import sys

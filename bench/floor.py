@@ -4,8 +4,6 @@ No check, no sum, no atomic rename, no sync, no lock, no second look. Every ssh 
 connection, all nodes at once, as a careful person would write it in a shell script.
 """
 
-from __future__ import annotations
-
 import io
 import shlex
 import tarfile

@@ -1,7 +1,5 @@
 """Measure `restart` and `restore` of a cluster that holds Kubernetes' keys: the part `kubernetes`."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from dataclasses import replace

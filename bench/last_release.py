@@ -1,7 +1,5 @@
 """Measure the common tasks of this checkout and of the last release, in turn on the same nodes."""
 
-from __future__ import annotations
-
 import shutil
 from dataclasses import replace
 

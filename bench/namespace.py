@@ -3,8 +3,6 @@
 The cluster has one member, with all the keys of the backup but those of the namespace. No controller runs.
 """
 
-from __future__ import annotations
-
 import os
 import tarfile
 import tempfile

@@ -1,7 +1,5 @@
 """An archive of any size: the release with a file in it that does not compress."""
 
-from __future__ import annotations
-
 import hashlib
 import random
 import tarfile

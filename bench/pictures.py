@@ -1,7 +1,5 @@
 """Record the README's pictures from real runs on a lab: `make pictures`."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

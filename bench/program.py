@@ -1,7 +1,5 @@
 """The program under measurement: its command lines, and what its journal says of a run."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

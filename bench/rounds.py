@@ -4,8 +4,6 @@ Interleaved, because a machine's speed drifts by the minute: what is compared wi
 measured right before or after it.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from contextlib import closing

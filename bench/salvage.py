@@ -1,7 +1,5 @@
 """Measure `salvage` of 1 GiB, beside a restore and a start of the sound file: `python -m bench.salvage`."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

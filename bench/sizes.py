@@ -1,7 +1,5 @@
 """Measure `backup` and `restore` of large databases beside plain ssh, and what clients see during a comparison."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import time

@@ -1,7 +1,5 @@
 """Snapshots of a given size. Restoring one is much faster than filling a cluster, so they are kept between runs."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

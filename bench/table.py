@@ -1,7 +1,5 @@
 """What the samples mean: medians, ratios and targets, near and over the slow line; as text and as JSON."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from statistics import median

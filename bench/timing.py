@@ -1,7 +1,5 @@
 """Measure one run of a program: wall time, CPU here and on the nodes, peak memory."""
 
-from __future__ import annotations
-
 import json
 import os
 import pty

@@ -1,7 +1,5 @@
 """Measure `usage` on a database of a million revisions, all of different keys: `python -m bench.usage`."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import os

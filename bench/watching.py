@@ -1,7 +1,5 @@
 """Measure the live view and `overview`: `python -m bench.watching [SECONDS]`."""
 
-from __future__ import annotations
-
 import os
 import re
 import statistics

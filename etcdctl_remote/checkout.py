@@ -1,7 +1,5 @@
 """Give `invoke`, run in a git checkout, the help and the error messages of the installed program `etcdctl-remote`."""
 
-from __future__ import annotations
-
 import atexit
 import sys
 

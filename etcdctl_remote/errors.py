@@ -5,8 +5,6 @@ An error says which host, what was tried, what was seen (the message) and what t
 An error about a single host names it in `host`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import zlib

@@ -1,7 +1,5 @@
 """The installed program `etcdctl-remote`: Invoke with our tasks built in. Late imports keep the start fast."""
 
-from __future__ import annotations
-
 import atexit
 import gc
 import os

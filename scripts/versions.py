@@ -3,8 +3,6 @@
 Asks the Go module proxy, and compares sources: nothing is built. etcd 3.4 is no Go module, and gets no more releases.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys

@@ -1,7 +1,5 @@
 """Fixtures and hooks for all tests: etcd releases, labs that are created once per run, and the run's summary."""
 
-from __future__ import annotations
-
 import functools
 import gc
 import itertools

@@ -1,7 +1,5 @@
 """Read the debug log of code that runs in the test's own process."""
 
-from __future__ import annotations
-
 import logging
 import re
 

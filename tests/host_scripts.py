@@ -1,7 +1,5 @@
 """The scripts for hosts, shared ones and those of the features, by the names that `scripts.load` takes."""
 
-from __future__ import annotations
-
 import re
 
 from etcdctl_remote import scripts

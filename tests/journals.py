@@ -1,7 +1,5 @@
 """Read the runs of a journal."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

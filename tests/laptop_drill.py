@@ -3,8 +3,6 @@
 It needs only the installed package, so that the workflow can run it on a Mac.
 """
 
-from __future__ import annotations
-
 import os
 import select
 import subprocess

@@ -1,7 +1,5 @@
 """Imitate a Mac on this machine: a PATH with only the tools and options of POSIX, and etcd's zip for it."""
 
-from __future__ import annotations
-
 import hashlib
 import shutil
 import sys

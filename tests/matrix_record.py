@@ -3,8 +3,6 @@
 A piece is a module's tests in one group of the Makefile, or a row of the fault matrix. `make matrix` loads this plugin.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import time

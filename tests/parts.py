@@ -3,8 +3,6 @@
 `python -m tests.parts lint unit --on-nodes journeys` is what `make test` and `make check` do with their parts.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

@@ -1,7 +1,5 @@
 """The released commits, each installed in an environment of its own with the dependencies that it locked."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 import subprocess

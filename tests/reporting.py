@@ -1,7 +1,5 @@
 """How a test adds a line to the summary of the run."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 SUMMARY_LINE = "summary"

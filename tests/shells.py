@@ -8,8 +8,6 @@ Under dash, a script that includes `lib/durable.sh` runs under strace, and the t
 change that is synced too late.
 """
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 import uuid

@@ -9,8 +9,6 @@ file, and a new, renamed or removed name after a sync of its directory. These ar
 - A whole file system is synced.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Wait for an event instead of a fixed time, so that tests also pass on a slow machine."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from pathlib import Path

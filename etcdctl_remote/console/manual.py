@@ -3,8 +3,6 @@
 A command is never broken or padded, so that it can be pasted. The terminal wraps one that is too long.
 """
 
-from __future__ import annotations
-
 import os
 import pydoc
 import re

@@ -1,7 +1,5 @@
 """The piece of configuration with which each kind of application reaches the cluster. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 from urllib.parse import urlsplit

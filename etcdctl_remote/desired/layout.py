@@ -1,7 +1,5 @@
 """All paths on a host. Scripts get the paths as arguments, and know only the bare names of our files."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 Each part gives a forecast: the plan of what it will do. The forecasts are appended to the first plan that is shown.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 

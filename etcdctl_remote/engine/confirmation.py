@@ -4,8 +4,6 @@ A dry run takes the same path, up to the question. So no task leaves a check out
 `session.ui.skips`, which names it in the result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ A login gives a client a token. A simple token, etcd's default, lives only in th
 Our units use JWT. A simple token holds a raft index, and after a restore etcd waits for that index, so the client hangs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ..desired.inventory.abilities import allows

@@ -1,7 +1,5 @@
 """Every thread of the program starts here."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from threading import Thread

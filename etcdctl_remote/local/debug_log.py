@@ -4,8 +4,6 @@ People paste this log into bug reports. So a line only names the work, and never
 Not even an error's message is shown, because it may quote them. A filter could hide only the secrets that we created.
 """
 
-from __future__ import annotations
-
 import itertools
 import logging
 import os

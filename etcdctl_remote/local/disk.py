@@ -3,8 +3,6 @@
 Only the owner can read what is written, whatever the umask.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Write files on this computer so that they survive a crash or a power failure: whole, or not at all."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

@@ -1,7 +1,5 @@
 """How the user installs an optional part of this program."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import sys

@@ -1,7 +1,5 @@
 """Keep a folder with keys, passwords or snapshots out of git, even if `git init` is run above it later."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from contextlib import suppress

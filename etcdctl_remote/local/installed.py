@@ -1,7 +1,5 @@
 """Where the manual is: that differs between a checkout and an installed package."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 MANUAL = Path(__file__).resolve().parents[1] / "manual"

@@ -5,8 +5,6 @@ opened once, and everything is done through that descriptor. On the way to it, r
 user could have created.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import secrets

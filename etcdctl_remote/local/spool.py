@@ -1,7 +1,5 @@
 """A temporary folder on this computer, where a run tests, compares and encrypts its snapshot."""
 
-from __future__ import annotations
-
 import fcntl
 import shutil
 import tempfile

@@ -9,8 +9,6 @@
 `report.cluster_state` judges the whole cluster.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Literal

@@ -4,8 +4,6 @@
 Nothing in it needs more than coreutils, systemd and, where etcd is installed, etcdctl.
 """
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass, replace
 

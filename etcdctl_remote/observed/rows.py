@@ -1,7 +1,5 @@
 """One row for each member, and for each node that should be one. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

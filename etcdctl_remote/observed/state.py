@@ -5,8 +5,6 @@ None always means "not seen", never "no": unknown is not healthy, absent is not 
 Ids are integers here and hex strings wherever a person or a script reads them.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace

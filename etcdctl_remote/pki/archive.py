@@ -4,8 +4,6 @@ On disk the tar is always encrypted. Encryption does not prove who created it: a
 So unpacking accepts only what a store contains: folders, files, and one link that points into the store.
 """
 
-from __future__ import annotations
-
 import io
 import re
 import shutil

@@ -1,7 +1,5 @@
 """A certificate authority (CA), which signs leaf certificates. No host ever gets its key."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta

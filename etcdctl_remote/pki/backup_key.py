@@ -4,8 +4,6 @@ The first key in the file signs; a signature by any key in it is accepted. So if
 a key, both accept all backups once both files contain both keys.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from pathlib import Path

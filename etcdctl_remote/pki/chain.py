@@ -1,7 +1,5 @@
 """Chains of certificates: which signed which, up to a root."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
 

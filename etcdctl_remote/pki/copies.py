@@ -1,7 +1,5 @@
 """Find the encrypted copy of the certificate store that `backup --with-pki` leaves beside a backup. Pure."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterable, Mapping

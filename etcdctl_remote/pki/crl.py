@@ -6,8 +6,6 @@ again before it is uploaded, by the rules of Go's `x509.ParseRevocationList`: ve
 later do not accept PEM).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta

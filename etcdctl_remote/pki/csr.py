@@ -7,8 +7,6 @@ store's stamp, so a version that drops it does not look outdated. For an encrypt
 placeholders; the real key and CSR are made after the operator's yes.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime
 

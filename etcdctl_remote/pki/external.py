@@ -4,8 +4,6 @@ A folder takes two runs. The first writes the requests there and stops; the seco
 certificates next to them. The private keys wait in the store, never in that folder.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Collection, Mapping, Sequence

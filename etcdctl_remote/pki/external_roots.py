@@ -1,7 +1,5 @@
 """The roots of an external CA, read from the files that the inventory names."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from ..desired.inventory.model import ExternalSpec

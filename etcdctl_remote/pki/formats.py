@@ -3,8 +3,6 @@
 Windows' CA puts PKCS#7 between PEM certificate markers, and people concatenate files of different formats.
 """
 
-from __future__ import annotations
-
 import base64
 import re
 import warnings

@@ -3,8 +3,6 @@
 If signing needs a passphrase or an external CA, a throw-away CA signs *placeholders* until the plan is confirmed.
 """
 
-from __future__ import annotations
-
 import enum
 import secrets
 from collections.abc import Collection, Mapping

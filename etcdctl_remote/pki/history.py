@@ -4,8 +4,6 @@ Several operators may each have a copy of the store, and the hosts record one st
 stamp is its current state, or is in its history. Clocks play no part.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Iterable, Mapping

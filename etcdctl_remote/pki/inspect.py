@@ -1,7 +1,5 @@
 """What a certificate says, and which names it lacks."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta

@@ -3,8 +3,6 @@
 Passphrases and decrypted keys stay in memory until the run ends, so the operator is asked only once.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shlex

@@ -5,8 +5,6 @@
 They get a record of their own, because the store keeps only its last few generations.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Requests that come from applications are in `incoming_csr`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime

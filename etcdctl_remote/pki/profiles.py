@@ -3,8 +3,6 @@
 Every certificate names one node only. Nothing here knows keys or files.
 """
 
-from __future__ import annotations
-
 import enum
 import hashlib
 import ipaddress

@@ -4,8 +4,6 @@
 A store that lacks the link, after a copy or an interrupted first save, is still read if it has only one generation.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """Why certificates are renewed, and what is new since the last save. Each change has fields, and a text for people."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterable, Set
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Work out a cluster's first or next set of certificates (a generation). Refuse an inventory that contradicts it."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from datetime import datetime, timedelta

@@ -5,8 +5,6 @@ new one is complete, synced and test-decrypted. If the run is killed in between,
 run continues.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from ..errors import Failed

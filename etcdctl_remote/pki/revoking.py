@@ -1,7 +1,5 @@
 """Add revocations to a generation, in memory."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from datetime import datetime

@@ -5,8 +5,6 @@ state need a rolling restart; the new leaves in between need none. This module w
 state is saved once the previous one is complete.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 from datetime import datetime

@@ -1,7 +1,5 @@
 """The secrets for etcd's auth that all nodes of a cluster get beside their certificates."""
 
-from __future__ import annotations
-
 import re
 import secrets
 from collections.abc import Mapping

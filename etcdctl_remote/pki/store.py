@@ -22,8 +22,6 @@ directory never changes, so all of these change at once, when `current` is point
 and a crash leaves either the old state or the new one.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import AbstractContextManager

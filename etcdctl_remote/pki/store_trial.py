@@ -1,7 +1,5 @@
 """Try whether a new certificate store can be saved, so that a first deploy does not fail after the operator's yes."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 from pathlib import Path

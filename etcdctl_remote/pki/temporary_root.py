@@ -1,7 +1,5 @@
 """A certificate with which a script logs in to a temporary etcd as its user root: see `scripts/lib/temporary_root.sh`."""
 
-from __future__ import annotations
-
 import base64
 from datetime import UTC, datetime
 

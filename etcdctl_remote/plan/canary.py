@@ -4,8 +4,6 @@ The canary is one client that sends requests all the time. The times that it mea
 is the time between two acknowledged writes. A *stop* is the time between two answers of a member that missed a request.
 """
 
-from __future__ import annotations
-
 import math
 import threading
 from collections.abc import Callable, Collection, Mapping

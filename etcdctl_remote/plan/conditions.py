@@ -4,8 +4,6 @@ A `Gate` returns why its condition does not hold, or None if it holds. Each docs
 A *link* is an open peer connection. Whether a member may be disturbed is decided in `quorum_gate`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from dataclasses import replace
 

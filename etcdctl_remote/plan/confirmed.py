@@ -4,8 +4,6 @@ A long task plans each part again just before it runs, and certificates, sizes o
 steps are compared only by their kind and their node. A step that disturbs a member may run only as often as confirmed.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field, replace
 

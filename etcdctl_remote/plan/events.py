@@ -1,7 +1,5 @@
 """What happens while a plan runs, as data. The progress display, the journal and tests get the same events."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -13,8 +13,6 @@ No time limit applies once the operator has agreed to stop all members, because 
 A cluster that is merely down gives no such exemption from `START_WITHIN`: its quorum could come back meanwhile.
 """
 
-from __future__ import annotations
-
 import itertools
 import time
 from collections.abc import Callable, Collection, Mapping

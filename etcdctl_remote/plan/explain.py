@@ -1,7 +1,5 @@
 """Turn a wait that ended badly into an error that says, node by node, why and what helps. Pure."""
 
-from __future__ import annotations
-
 from ..desired.host.unit_template import with_edit_as_suspect
 from ..desired.inventory.abilities import is_managed
 from ..desired.inventory.model import ClusterSpec

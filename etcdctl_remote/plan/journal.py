@@ -7,8 +7,6 @@ Texts are for people, and no later run depends on them. Code uses the `kind` of 
 error, which do not change when a text is reworded. Older journals lack these two.
 """
 
-from __future__ import annotations
-
 import fcntl
 import getpass
 import json

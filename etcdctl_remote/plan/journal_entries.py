@@ -3,8 +3,6 @@
 A journal lives beside its inventory for years. Crashes, full disks, edits and merges can all damage its lines.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Private keys are sent to hosts only if sudo does not log the input of commands there, which would include the keys."""
 
-from __future__ import annotations
-
 from ..errors import Refused
 from ..remote.fleet import Fleet
 from .step import Plan

@@ -4,8 +4,6 @@ The executor runs such a step only if the gate of its stage is a `Permit` for it
 stops, restarts, removes, promotes or defragments a member, or moves the leader.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 

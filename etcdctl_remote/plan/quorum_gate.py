@@ -7,8 +7,6 @@ reach each other (`Wire.links`). `quorum_view` works out the state of each membe
 There are three answers: yes; yes, if the operator accepts a stated risk; no. Nothing overrides a no.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from enum import Enum, StrEnum

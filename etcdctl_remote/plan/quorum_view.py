@@ -1,7 +1,5 @@
 """The cluster as the gate sees it: the state of every member in the member list, from one observation. Pure."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Literal

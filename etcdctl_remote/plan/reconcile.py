@@ -1,7 +1,5 @@
 """The steps that bring one host from its observed state to the desired one. Pure."""
 
-from __future__ import annotations
-
 import difflib
 from collections.abc import Iterable, Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The parts of a plan: steps, stages and gates. There are no dependencies between steps, and no rollback."""
 
-from __future__ import annotations
-
 import enum
 import threading
 from collections.abc import Callable, Iterable

@@ -1,7 +1,5 @@
 """What a step may say of itself, by its base classes. So shared code can guard a feature's step without knowing it."""
 
-from __future__ import annotations
-
 
 class OnAnyMember:
     """Concerns the whole cluster. Its host is whichever member can do it by then."""

@@ -6,8 +6,6 @@ that starts a member, and afterwards that the member still has its write-ahead l
 A log is known by `log_id`, the inode and birth time of its directory: a new log can have the same cluster and member IDs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 from ..errors import Failed, Refused

@@ -4,8 +4,6 @@ Data is compressed if the connection (the *line*) is slow and gzip shrinks a sam
 gzip's header, which no snapshot begins with. Callers see only the plain bytes.
 """
 
-from __future__ import annotations
-
 import io
 import time
 import zlib

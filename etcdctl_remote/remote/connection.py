@@ -1,7 +1,5 @@
 """An open SSH connection: commands, files and tunnels over it, and a watchdog that notices a silent peer."""
 
-from __future__ import annotations
-
 import errno
 import logging
 import threading

@@ -3,8 +3,6 @@
 Bytes stay bytes; nothing is decoded here. Memory stays flat for any input size.
 """
 
-from __future__ import annotations
-
 import io
 import math
 import select

@@ -12,8 +12,6 @@ The task `check` takes no lock (see `Beside`). Only the commands with which it l
 They lock it exclusively, and do not start while a run holds the lock.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterator

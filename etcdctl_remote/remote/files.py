@@ -4,8 +4,6 @@ Nothing is ever half written: a reader sees the old file or the new one, with it
 owner and mode. Contents travel on standard input only: small files as one tar, which is unpacked into temporary directories.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import posixpath

@@ -4,8 +4,6 @@ The failures of all hosts are reported, not only the first. Threads are daemons,
 connections unblocks whatever waits on them, so an interrupt ends within a second.
 """
 
-from __future__ import annotations
-
 import os
 import queue
 import signal

@@ -3,8 +3,6 @@
 `remote.ssh_host` implements this over SSH; tests implement it with fakes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from typing import BinaryIO, Protocol

@@ -4,8 +4,6 @@ known_hosts files are read line by line: a line that cannot be read is skipped, 
 fatal, because the file is the operator's and other programs write to it too.
 """
 
-from __future__ import annotations
-
 import base64
 import fcntl
 import hashlib

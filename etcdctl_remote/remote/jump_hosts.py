@@ -1,7 +1,5 @@
 """Jump hosts: one login for each, however many nodes are behind it."""
 
-from __future__ import annotations
-
 import threading
 from dataclasses import dataclass, field
 

@@ -16,8 +16,6 @@ holds a shared lock on a second file, the *busy file*, for as long as it lives. 
 A plain lock file would outlive a killed run, and people would learn to delete it.
 """
 
-from __future__ import annotations
-
 import json
 import secrets
 import threading

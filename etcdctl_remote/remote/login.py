@@ -1,7 +1,5 @@
 """Log in with a key: the inventory's, one from the agent, or one that OpenSSH would try."""
 
-from __future__ import annotations
-
 import io
 import os
 import shlex

@@ -7,8 +7,6 @@ policy, and a watchdog.
 Commands and files use raw SSH channels instead of fabric's `run` and `put`, which would also need SFTP.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 import socket

@@ -6,8 +6,6 @@ SSH's connection protocol unchanged: see PROTOCOL.mux in OpenSSH's source, "prox
 We require OpenSSH 7.6, which added `StrictHostKeyChecking=accept-new`.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import socket

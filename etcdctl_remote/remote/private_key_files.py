@@ -1,7 +1,5 @@
 """Read the public key (the *blob*, in SSH's wire format) that belongs to a key file. That needs no passphrase."""
 
-from __future__ import annotations
-
 import base64
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 sshd serves no channel while it waits for a name server. If the name server is down, the whole connection would be lost.
 """
 
-from __future__ import annotations
-
 import errno
 import time
 from dataclasses import dataclass, field

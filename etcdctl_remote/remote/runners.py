@@ -1,7 +1,5 @@
 """What runs a member: a systemd unit (as in our own clusters), a static pod, or a container with or without a unit."""
 
-from __future__ import annotations
-
 import json
 import posixpath
 import time

@@ -3,8 +3,6 @@
 A login script or sudo may print first. So the remote shell prints a *mark* on both outputs just before it runs our script.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 

@@ -3,8 +3,6 @@
 This wraps paramiko's client to keep many requests in flight, up to a limit.
 """
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Callable
 from contextlib import suppress

@@ -3,8 +3,6 @@
 A server must confirm a new session, and then its command, before it takes any input.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Callable

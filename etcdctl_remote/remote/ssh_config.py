@@ -4,8 +4,6 @@ We run `ssh -G` instead of parsing ~/.ssh/config: only OpenSSH itself gets Inclu
 and the defaults right. It costs about 5 ms and opens no connection. Start reading at `route`.
 """
 
-from __future__ import annotations
-
 import getpass
 import hashlib
 import os

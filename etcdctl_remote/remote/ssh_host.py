@@ -4,8 +4,6 @@ A command is *ready* once its shell has printed the start mark: the login and su
 A `limit` is the seconds after which the host kills a command; with None, the host sets no time limit.
 """
 
-from __future__ import annotations
-
 import io
 import secrets
 import threading

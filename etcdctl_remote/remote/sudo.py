@@ -5,8 +5,6 @@ Any login shell (bash, dash, fish, tcsh) reads that line, so it holds no newline
 input, where no process list and no sudo log shows them.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import shlex

@@ -4,8 +4,6 @@ sudoers can turn recording on for all users, or for one user, host or command: b
 or a plugin. In every case sudo puts its own pipe between us and the command, so we look for that pipe.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass

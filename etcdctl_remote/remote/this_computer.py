@@ -1,7 +1,5 @@
 """Run scripts on this computer: the command that makes a client load new certificates, and a temporary etcd."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """paramiko's SSH transport with safety limits, on our own login or on the operator's ssh. It overrides private methods."""
 
-from __future__ import annotations
-
 import struct
 import threading
 import weakref

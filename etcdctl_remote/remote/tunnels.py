@@ -1,7 +1,5 @@
 """TCP connections through an SSH connection: from the host outwards, and from the host to us."""
 
-from __future__ import annotations
-
 import queue
 from dataclasses import dataclass
 from typing import Protocol

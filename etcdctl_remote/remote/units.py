@@ -1,7 +1,5 @@
 """Build the commands for systemd. The callers run them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from .. import scripts

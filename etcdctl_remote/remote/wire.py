@@ -1,7 +1,5 @@
 """The byte stream below SSH: connecting, timeouts, and errors. A server's first line is its *greeting* or *banner*."""
 
-from __future__ import annotations
-
 import errno
 import os
 import signal

@@ -14,8 +14,6 @@ No script lies on a host, so the loader resolves the two ways in which one names
 A feature's script finds the files of its feature's own `lib/`, too.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from functools import cache

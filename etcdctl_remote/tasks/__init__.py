@@ -3,8 +3,6 @@
 Everything heavy is imported inside the tasks, so that `--help` and completion stay fast.
 """
 
-from __future__ import annotations
-
 from invoke.collection import Collection
 
 from .collection import all_tasks

@@ -1,7 +1,5 @@
 """The task that takes over a cluster from another tool."""
 
-from __future__ import annotations
-
 import functools
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The task for a cluster that another tool keeps running."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The tasks `backup.*`. Each loads its code only when it runs. The *journal* is the local record of runs."""
 
-from __future__ import annotations
-
 import functools
 import sys
 from dataclasses import replace

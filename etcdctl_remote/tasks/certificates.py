@@ -1,7 +1,5 @@
 """The tasks `rotate-certs` and `certs.*`."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Iterator, Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The task `check`. It checks the cluster's hosts, or with `--from`, whether another host's applications can connect."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

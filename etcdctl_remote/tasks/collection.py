@@ -3,8 +3,6 @@
 A task has the name of its function: `add_node` is `add-node`, `help_` is `help`, and `backup_list` is `backup.list`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import cache
 from importlib import import_module

@@ -1,7 +1,5 @@
 """The task that says whether the members hold the same data."""
 
-from __future__ import annotations
-
 from invoke.context import Context
 from invoke.exceptions import Exit
 

@@ -1,7 +1,5 @@
 """Tab completion. The shell's script passes the words so far; nothing here opens a connection."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """The tasks that set up, start, stop and remove a cluster. Each has a `TaskPolicy`: the shared checks that it gets."""
 
-from __future__ import annotations
-
 import dataclasses
 import functools
 from typing import TYPE_CHECKING

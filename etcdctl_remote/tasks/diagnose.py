@@ -1,7 +1,5 @@
 """The task that says why a cluster is slow."""
 
-from __future__ import annotations
-
 from invoke.context import Context
 from invoke.exceptions import Exit
 

@@ -1,7 +1,5 @@
 """The help: all tasks by subject, one task with its flags, or a page of the manual."""
 
-from __future__ import annotations
-
 import inspect
 import re
 import shutil

@@ -1,7 +1,5 @@
 """The tasks for labs: local containers that act as real hosts, for trying things out."""
 
-from __future__ import annotations
-
 import os
 from importlib.util import find_spec
 from pathlib import Path

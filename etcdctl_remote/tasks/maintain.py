@@ -1,7 +1,5 @@
 """The task `maintain`, which runs the procedures of other tasks without their screens."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from datetime import UTC, datetime

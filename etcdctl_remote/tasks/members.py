@@ -1,7 +1,5 @@
 """The tasks that list, add, remove and move members. Each first checks its flags (`arguments`), and then connects."""
 
-from __future__ import annotations
-
 import functools
 from dataclasses import replace
 

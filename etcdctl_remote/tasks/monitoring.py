@@ -1,7 +1,5 @@
 """The task that writes the files for Prometheus and Grafana."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The tasks that bring data back: `restore`, `recover` and `salvage`."""
 
-from __future__ import annotations
-
 import functools
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The tasks that show and change the etcd version."""
 
-from __future__ import annotations
-
 import functools
 
 from invoke.context import Context

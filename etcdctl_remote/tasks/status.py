@@ -1,7 +1,5 @@
 """The tasks that look at a cluster, and the one that runs etcdctl on it."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The tasks that maintain members and their hosts."""
 
-from __future__ import annotations
-
 import functools
 from dataclasses import replace
 

@@ -5,8 +5,6 @@ failed attempt, because they outlive a new firewall rule. Nor does a ctime excus
 unit may have been edited before the start, and loaded after it.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 UNCONFIRMED = "This is only inferred: no attempt has confirmed it"

@@ -1,7 +1,5 @@
 """Sentences that carry a code, such as `not-managed`, for scripts to match. The wording may change, the code never."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 

@@ -1,7 +1,5 @@
 """The commands that advice names: one of our tasks, or a line for a host's shell."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass

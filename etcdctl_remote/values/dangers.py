@@ -6,8 +6,6 @@ before its plan existed, so its `--confirm` accepts only a `Purpose`, and it mus
 Scripts contain these codes: never change one. The manual's page on safety explains them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from enum import StrEnum
 

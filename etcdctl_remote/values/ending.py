@@ -1,7 +1,5 @@
 """The command that finishes a change if its run does not end. The hosts keep it, so it must not hold a secret."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """What a rule has found: a problem, its evidence and its fix. `status`, `check` and the refusals all use this type."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from enum import Flag, IntEnum, auto

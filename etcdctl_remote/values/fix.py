@@ -6,8 +6,6 @@
 A text in the place of a fix is a step by hand. It begins with a verb or a condition, so that it can begin a sentence.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from enum import StrEnum
 

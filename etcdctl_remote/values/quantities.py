@@ -1,7 +1,5 @@
 """Sizes, durations and lists as a person, or etcdctl, writes them."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterable, Sequence

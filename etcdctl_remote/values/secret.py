@@ -1,7 +1,5 @@
 """What must never be shown: secret bytes, and logins inside URLs."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from urllib.parse import unquote

@@ -4,8 +4,6 @@ A bad value raises `ValueError` or `TypeError`. The caller turns that into "unkn
 names the host. Text that is only shown to a person is shortened and cleaned instead.
 """
 
-from __future__ import annotations
-
 import base64
 import codecs
 import ipaddress

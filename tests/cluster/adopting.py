@@ -1,7 +1,5 @@
 """Adopt a lab's foreign cluster as an operator does, and inspect the result."""
 
-from __future__ import annotations
-
 import json
 from contextlib import contextmanager
 

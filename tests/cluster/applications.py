@@ -1,7 +1,5 @@
 """Patroni with PostgreSQL, kube-apiserver and Prometheus on a lab node. They know etcd only from our delivered files."""
 
-from __future__ import annotations
-
 import io
 import shutil
 import subprocess

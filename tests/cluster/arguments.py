@@ -4,8 +4,6 @@ The audit reports every process on this machine and in its containers. It needs 
 Polling can miss a process that lives for a few milliseconds, so the result says which method was used.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import re

@@ -1,7 +1,5 @@
 """Run the tasks of an attached cluster as an operator does."""
 
-from __future__ import annotations
-
 import shutil
 from contextlib import contextmanager
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Helpers for tests of CAs: replace one of the two, and check the result with openssl and etcdctl."""
 
-from __future__ import annotations
-
 import http.client
 import re
 import shlex

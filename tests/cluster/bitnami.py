@@ -1,7 +1,5 @@
 """An image with the layout of Bitnami's, and a start script of our own that erases data as theirs does."""
 
-from __future__ import annotations
-
 from etcdctl_remote.features.lab.hosts import execute, write
 from etcdctl_remote.features.lab.model import each
 

@@ -1,7 +1,5 @@
 """Read the canary's report of the newest run, and check that it left nothing behind."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A CI job that applies each commit of an inventory from a new checkout, with only `plan` and `deploy`."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Run the etcdctl line that a task printed for an application, and see which members accept it."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Check clients that write during a rotation: which writes were lost, and which members accept them."""
 
-from __future__ import annotations
-
 import http.client
 import ssl
 import time

@@ -1,7 +1,5 @@
 """Run the program with a wrong clock. The real clocks of this computer and the nodes do not change."""
 
-from __future__ import annotations
-
 import sys
 from datetime import timedelta
 

@@ -1,7 +1,5 @@
 """Shared steps for tests that deploy with a released version and continue with this checkout."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Eighteen popular configurations of etcd, rebuilt from their published settings, with the lab's versions of etcd."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from .installers import INSTALLERS, Installer

@@ -1,7 +1,5 @@
 """Connect to a lab from the test's own process, without the command line."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime

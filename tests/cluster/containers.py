@@ -1,7 +1,5 @@
 """Real Docker and Podman inside lab nodes, and the usual ways to run etcd with them. The image has no shell."""
 
-from __future__ import annotations
-
 import json
 from contextlib import contextmanager
 from dataclasses import dataclass

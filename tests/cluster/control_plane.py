@@ -4,8 +4,6 @@ There is no scheduler and no kubelet, so Pods stay pending. To try a task by han
 `python -m tests.cluster.control_plane FOLDER --etcd-servers=URL …`. kubectl can then use `FOLDER/kubeconfig`.
 """
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

@@ -5,8 +5,6 @@ observation, and the number of observations. Neither may depend on the speed of 
 and one that is repeated after a pause counts once.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import sys

@@ -1,7 +1,5 @@
 """Change a value in a running member's database file, as a bad disk would."""
 
-from __future__ import annotations
-
 from etcdctl_remote.features.lab.hosts import execute
 from tests.waiting import until
 

@@ -1,7 +1,5 @@
 """Fill a member's database quickly, and measure how long members do not answer."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import itertools

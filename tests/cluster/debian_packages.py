@@ -1,7 +1,5 @@
 """Download Debian's etcd packages on this machine, and offer them from a folder to nodes that reach no mirror."""
 
-from __future__ import annotations
-
 import hashlib
 import subprocess
 

@@ -1,7 +1,5 @@
 """Declare clients in a lab's inventory, and use the files that they get."""
 
-from __future__ import annotations
-
 import json
 
 from etcdctl_remote.features.lab.hosts import execute

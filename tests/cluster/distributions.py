@@ -1,7 +1,5 @@
 """A real etcd with the layout, flags and permissions of k3s, RKE2, k0s or the snap. None of these products runs here."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import yaml

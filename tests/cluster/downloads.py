@@ -1,7 +1,5 @@
 """Programs that this machine fetches for tests. They are kept between runs."""
 
-from __future__ import annotations
-
 import subprocess
 import tempfile
 from pathlib import Path

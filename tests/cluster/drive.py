@@ -1,7 +1,5 @@
 """Run the program as an operator does, and inspect the nodes directly."""
 
-from __future__ import annotations
-
 import difflib
 import fcntl
 import hashlib

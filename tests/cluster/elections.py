@@ -1,7 +1,5 @@
 """Read elections and leadership transfers from etcd's log in the journals of all nodes."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

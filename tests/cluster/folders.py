@@ -1,7 +1,5 @@
 """Give a lab's cluster a second operator."""
 
-from __future__ import annotations
-
 import shutil
 from dataclasses import replace
 

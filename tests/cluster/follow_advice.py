@@ -9,8 +9,6 @@ placeholders as keywords: `follow(lab, FILE=path)`. Questions are answered with 
 command runs on the host that its line names.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess

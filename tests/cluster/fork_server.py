@@ -5,8 +5,6 @@ arguments, environment, working directory and streams. It becomes a child of the
 stop it and kill it.
 """
 
-from __future__ import annotations
-
 import atexit
 import ctypes
 import functools

@@ -1,7 +1,5 @@
 """Fill a database to its quota, and make it accept writes again. The journeys and the matrix share this."""
 
-from __future__ import annotations
-
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab
 from tests import exit_codes

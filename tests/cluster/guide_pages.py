@@ -7,8 +7,6 @@ In the inventory, it replaces the sections of the same name.
 To check a corrected page without nodes: `python -m tests.cluster.guide_pages PAGE TRANSCRIPT`.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Follow a guide on lab nodes, in a terminal of 80 columns, and write a transcript."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -3,8 +3,6 @@
 `python -m tests.cluster.injected_bugs GATE MISTAKE TASK …`: GATE is `gated` or `ungated`; MISTAKE is one of `MISTAKES`.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Install clusters on lab nodes as other tools do, without any code of the product. See `INSTALLERS`."""
 
-from __future__ import annotations
-
 import datetime
 import ipaddress
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Check the invariants of a cluster directly on its nodes, without the program."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -18,8 +18,6 @@ If HOST is `all`, STEP is the title of a step (`*` matches any text) or `STAGE: 
 `all-but-n3` with `STAGE: STEP` works like `all`, but n3 does not begin that stage.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -5,8 +5,6 @@ the second. The first host also has one halfway through each step, and one befor
 stage, "before" a step is the same as "after" the previous one.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass

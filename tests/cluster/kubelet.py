@@ -1,7 +1,5 @@
 """kubeadm's API server as a static pod, under a real kubelet and containerd. No registry is needed."""
 
-from __future__ import annotations
-
 import time
 from contextlib import contextmanager
 

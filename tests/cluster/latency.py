@@ -3,8 +3,6 @@
 Many kernels lack netem, so the node's link is routed through a program that delays packets.
 """
 
-from __future__ import annotations
-
 import subprocess
 import tempfile
 from collections.abc import Iterator

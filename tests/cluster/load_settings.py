@@ -1,7 +1,5 @@
 """Disks and CPU for nodes in tests that measure what applications notice."""
 
-from __future__ import annotations
-
 DATA_IN_MEMORY = {"/var/lib/etcd": 400}
 """These tests measure TLS. Data in memory does not wait for a disk that other tests keep busy."""
 CPU_SHARE = 20480

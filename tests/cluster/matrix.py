@@ -5,8 +5,6 @@ the task again, which must complete. No acknowledged write may be lost, all memb
 may have restarted more often than the task needs.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Collection, Iterable, Iterator, Mapping

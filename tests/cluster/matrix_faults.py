@@ -1,7 +1,5 @@
 """The faults of the fault matrix: how to cause each on a node, and how to repair it."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The page `docs/fault-matrix.md`, written from the results of the fault matrix."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from .matrix_faults import FAULTS

@@ -1,7 +1,5 @@
 """The tasks of the fault matrix as data: their preparation, their command line, and how to undo them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace

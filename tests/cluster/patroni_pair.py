@@ -1,7 +1,5 @@
 """A primary and a replica under Patroni on this machine, with a lab's cluster. The replica can be made to lag."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

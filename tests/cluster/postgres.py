@@ -1,7 +1,5 @@
 """Run PostgreSQL under Patroni on this machine, with a lab's cluster as its store and a client that keeps writing."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -4,8 +4,6 @@ Uploading, checking and unpacking a release takes longer than the rest of a depl
 as after a deploy. The tests of `deploy` itself install the release in the normal way.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdctl_remote.features.lab.hosts import execute, write

@@ -1,7 +1,5 @@
 """Debian's Prometheus and node_exporter on this machine. Their packages are unpacked, not installed."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import urllib.parse

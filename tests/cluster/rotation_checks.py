@@ -1,7 +1,5 @@
 """Check the result of a rotation: the served certificates, the clients' writes, and the old CA's clients."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Kill a rotation after any step. The next run must continue it, and clients must not notice."""
 
-from __future__ import annotations
-
 from collections import Counter
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Sandbox options of a unit, and whether its service can then see a path and write to it."""
 
-from __future__ import annotations
-
 # (path, options, visible, writable)
 SANDBOX_CASES: tuple[tuple[str, dict[str, str], bool, bool], ...] = (
     ("/srv/kv", {"ProtectSystem": "strict"}, True, True),

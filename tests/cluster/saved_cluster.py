@@ -4,8 +4,6 @@ That takes a third of the time of a deploy. Tests stay independent, because each
 and operator's folder. Tests of `deploy` itself must call it.
 """
 
-from __future__ import annotations
-
 import shutil
 import time
 from contextlib import suppress

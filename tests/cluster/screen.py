@@ -1,7 +1,5 @@
 """A real terminal: a shell in a tmux server of its own."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

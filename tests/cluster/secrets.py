@@ -1,7 +1,5 @@
 """Search nodes and this computer for leaked private keys, and check file permissions."""
 
-from __future__ import annotations
-
 import base64
 import functools
 import io

@@ -1,7 +1,5 @@
 """Fill a namespace of a real control plane, delete it, and list its objects through the API server."""
 
-from __future__ import annotations
-
 import re
 import time
 from dataclasses import dataclass, field

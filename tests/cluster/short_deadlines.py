@@ -3,8 +3,6 @@
 Under a lasting fault, a task waits up to five minutes for a member. It then does the same as after a short wait.
 """
 
-from __future__ import annotations
-
 import sys
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """A learner that needs a snapshot, and does not get it for a while."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

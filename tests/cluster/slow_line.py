@@ -1,7 +1,5 @@
 """A slow line between this computer and all nodes: relays on loopback that delay and share one bandwidth."""
 
-from __future__ import annotations
-
 import queue
 import socket
 import threading

@@ -1,7 +1,5 @@
 """Causes of a slow cluster, each injected on one node, and the ordinary load that makes them visible."""
 
-from __future__ import annotations
-
 import http.client
 import os
 import random

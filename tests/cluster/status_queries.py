@@ -1,7 +1,5 @@
 """Read member ids and advice from `status`, and wait for a member to change."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 

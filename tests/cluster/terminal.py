@@ -1,7 +1,5 @@
 """Run the program on a terminal, and type what it asks for, as a person does."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import pty

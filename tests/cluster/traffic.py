@@ -1,7 +1,5 @@
 """A client that writes and reads all the time, and remembers what was acknowledged."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Pairs of an etcd version and a Debian release, which divide a test's kill points among them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Fixtures for tests against a real sshd: a server, a fleet, and an OpenSSH without the tester's own config."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack

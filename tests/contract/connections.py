@@ -1,7 +1,5 @@
 """Timeouts, prompts and fixture types for tests that connect to a real sshd."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Use test servers as jump hosts for each other."""
 
-from __future__ import annotations
-
 from tests.contract.sshd import USER, Sshd, public
 
 

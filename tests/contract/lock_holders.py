@@ -1,7 +1,5 @@
 """Take a run's lock on a loopback sshd."""
 
-from __future__ import annotations
-
 from contextlib import AbstractContextManager, suppress
 from datetime import UTC, datetime
 from pathlib import Path

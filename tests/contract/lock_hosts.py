@@ -1,7 +1,5 @@
 """Connect to the servers of the fencing tests, also from another process."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, replace

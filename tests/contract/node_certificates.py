@@ -1,7 +1,5 @@
 """The certificate files of one node, issued at a given time."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Object stores on loopback: moto, which emulates Amazon's and Google's API, and Azure's own emulator."""
 
-from __future__ import annotations
-
 import base64
 import hmac
 import os

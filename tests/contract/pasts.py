@@ -1,7 +1,5 @@
 """Real data directories with a recorded history, and ways to damage them."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

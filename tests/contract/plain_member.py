@@ -1,7 +1,5 @@
 """One real etcd member on loopback, without TLS."""
 
-from __future__ import annotations
-
 import http.client
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Make long-running commands, and check whether they still run on this machine."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

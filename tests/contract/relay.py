@@ -1,7 +1,5 @@
 """A TCP proxy that resets connections, corrupts a byte or shuts down after a given number of bytes."""
 
-from __future__ import annotations
-
 import socket
 import struct
 import threading

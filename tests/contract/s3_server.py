@@ -3,8 +3,6 @@
 `python -m tests.contract.s3_server PORT`
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import io

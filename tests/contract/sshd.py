@@ -1,7 +1,5 @@
 """A real sshd on loopback for one test, with its own port, keys and configuration."""
 
-from __future__ import annotations
-
 import getpass
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Users and roles are written to etcd and read back, on every release. Existing ones are never written again."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

@@ -1,7 +1,5 @@
 """Amazon's profiles and variables lead to the right keys and server. moto answers for S3 and for STS, which gives roles."""
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime, timedelta
 

@@ -1,7 +1,5 @@
 """Requests through etcd's API have the same results as etcdctl, on every release."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

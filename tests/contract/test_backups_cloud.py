@@ -6,8 +6,6 @@ The servers are local emulators: moto for `s3` and `gs`, and Azurite for `az`. A
 which breaks the transfer after a given number of bytes. `PART` is the size of one part of a multipart upload.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

@@ -4,8 +4,6 @@
 of the SSH client's configuration. An upload is written to `.NAME.part`, and renamed when it is complete.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import signal

@@ -4,8 +4,6 @@ The peer is an sshd on this machine, and a *link* is the SSH connection to it. I
 peer, and gives the link up if no answer comes. `freeze` stops the sshd's sessions, and has the watchdog give up after 2 s.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

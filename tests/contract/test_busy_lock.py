@@ -4,8 +4,6 @@ Each writing command holds a shared lock on the *busy* file, which is beside the
 returns hosts whose commands do so. `beside` returns hosts for a *check*: a lockless task.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import re

@@ -5,8 +5,6 @@ but no longer has it, and a *gap* is a time without an acknowledged write. `REST
 to run: no test executes it. The fixture `long_timeouts` keeps a slow member from counting as hanging.
 """
 
-from __future__ import annotations
-
 import math
 import signal
 import time

@@ -1,7 +1,5 @@
 """Detect which APIs the client port serves, for each version of etcd."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.applications.client_port import Api, ApiState, PortClient

@@ -5,8 +5,6 @@ the output to callbacks, and `hold` leaves it running. The sshd is on this machi
 `long_sleep(N)` sleeps for ten minutes, and N tells it from the sleeps of other tests.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import os

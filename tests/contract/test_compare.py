@@ -4,8 +4,6 @@ The three are not one cluster: a test makes them agree by sending each the same 
 is at revision 1, and each put or delete adds one. Members are compared by their hashes, or else by downloaded databases.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -4,8 +4,6 @@ The log has a line for the start of each piece of work, and one for its end. `en
 and times: `n1 | script lock/check: exit 0`.
 """
 
-from __future__ import annotations
-
 import io
 import re
 from contextlib import closing

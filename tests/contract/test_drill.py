@@ -1,7 +1,5 @@
 """A drill (a test restore) with a real etcd on this machine reports a snapshot's content, and leaves nothing behind."""
 
-from __future__ import annotations
-
 import hashlib
 import signal
 import subprocess

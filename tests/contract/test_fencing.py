@@ -4,8 +4,6 @@ A *run* is one invocation of a task. It locks a file on every host, in the order
 writing command first checks on its host that the lock is still this run's. The tests' command creates the file `made`.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

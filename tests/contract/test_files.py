@@ -4,8 +4,6 @@ The host is an sshd on this machine, so the tests see its files directly. `files
 command, whose standard input is the *payload*. `files.upload` sends one large file.
 """
 
-from __future__ import annotations
-
 import functools
 import grp
 import hashlib

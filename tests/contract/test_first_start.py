@@ -5,8 +5,6 @@ that every log begins with. Such data is `Data.NO_LOG`, and the step `SetAside` 
 `SEGMENT` is the log's first file. `running_etcd` kills its etcd at the end of the block.
 """
 
-from __future__ import annotations
-
 import subprocess
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Work on all hosts at once: every failure is reported, and an interrupt ends the run within a second."""
 
-from __future__ import annotations
-
 import select
 import signal
 import socket

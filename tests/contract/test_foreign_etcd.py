@@ -3,8 +3,6 @@
 A *foreign* etcd is one of another installation. It is *in the way* if our etcd would need its unit, ports or directory.
 """
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
 from pathlib import Path

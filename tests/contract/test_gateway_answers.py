@@ -4,8 +4,6 @@ The gateway is etcd's JSON API. `MemberConnections` asks it for a member's statu
 for the next question. It uses gRPC where the gateway is off or auth is on. `LoopbackHost` connects directly, without SSH.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import time

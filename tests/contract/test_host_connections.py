@@ -4,8 +4,6 @@
 The connections are released when the `ExitStack` that `dial` gets is closed. The host is an sshd on this machine.
 """
 
-from __future__ import annotations
-
 import select
 import socket
 from contextlib import ExitStack

@@ -4,8 +4,6 @@
 `connect` logs in to it as the node n1. Its keywords are the inventory's SSH settings.
 """
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

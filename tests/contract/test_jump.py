@@ -3,8 +3,6 @@
 All servers are sshds on this machine. `share_keys` lets one client key and one known_hosts file serve them all.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

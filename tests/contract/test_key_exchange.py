@@ -1,7 +1,5 @@
 """A connection gets new keys after each 512 MiB, which large snapshots reach."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote import scripts

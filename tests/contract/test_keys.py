@@ -1,7 +1,5 @@
 """Our reader of snapshots agrees with etcd, and keys are written back exactly, on every release."""
 
-from __future__ import annotations
-
 import json
 import random
 import struct

@@ -3,8 +3,6 @@
 OpenSSH ends the whole connection for such a message. If a new channel has got the number, it gives the message to that.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor

@@ -3,8 +3,6 @@
 A run locks a file on each host with `flock`. The host frees the lock if no heartbeat comes for `locks.SILENCE` seconds.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import re

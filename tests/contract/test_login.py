@@ -4,8 +4,6 @@
 the inventory's SSH settings: `key=None` leaves the key to OpenSSH's configuration, which is the file `ssh_config`.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Iterator

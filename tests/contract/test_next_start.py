@@ -4,8 +4,6 @@ An *attached* cluster is one that another tool has installed. Before we restart 
 runs etcd with the flags, variables and config file that its next start would get, on other ports and without its data.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import socket

@@ -1,7 +1,5 @@
 """A compromised host may send endless output. That must neither fill this computer's memory nor block a task."""
 
-from __future__ import annotations
-
 import os
 import socket
 import struct

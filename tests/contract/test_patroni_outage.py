@@ -5,8 +5,6 @@ key and writes a *record* that the pause is ours. It ends the pause once the pri
 A *scope* is one Patroni cluster: the keys below one prefix.
 """
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
 from dataclasses import dataclass, field, replace

@@ -4,8 +4,6 @@ A *scope* is one Patroni cluster, known by its prefix. `find_scopes` lists the k
 of 10 here. It keeps its progress in `searches`, by cluster ID, so that a later search lists only the keys created since.
 """
 
-from __future__ import annotations
-
 from base64 import b64decode
 from contextlib import closing
 from dataclasses import dataclass, field

@@ -5,8 +5,6 @@ A restored leader key could make a replica promote itself. So before a restore, 
 which tells our pause from an operator's `true`.
 """
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Our certificates and snapshots against a real etcd: one member on loopback, for each available release."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

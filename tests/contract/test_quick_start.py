@@ -1,7 +1,5 @@
 """The README's commands can be pasted into zsh, the shell of macOS. Stand-ins only print their arguments."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

@@ -3,8 +3,6 @@
 A file is *torn* if it was copied while etcd wrote to it, so that its pages are from different moments.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 from base64 import b64encode

@@ -5,8 +5,6 @@ and between them state records that say up to which index the entries are commit
 `index` is its last entry, and `state.commit` the last committed one. `SnapshotFromData` replays the log up to `index`.
 """
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

@@ -1,7 +1,5 @@
 """Read rejected clients from the log of each version of etcd."""
 
-from __future__ import annotations
-
 import re
 import socket
 import ssl

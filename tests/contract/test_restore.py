@@ -5,8 +5,6 @@ A restore has three steps. `PrepareData` restores the snapshot into `etcdctl-rem
 *raise* the revision, so that clients never see it go back.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import pwd

@@ -1,7 +1,5 @@
 """Our revocation lists against a real etcd, for each release that honours them."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

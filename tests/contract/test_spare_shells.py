@@ -3,8 +3,6 @@
 A *spare shell* is started in advance, so that a command costs one round trip instead of three. A connection keeps `SPARES`.
 """
 
-from __future__ import annotations
-
 import signal
 import threading
 

@@ -4,8 +4,6 @@ This sudo is a fake on our fixed PATH, because a real one cannot be made to refu
 sudo is tested on the lab's nodes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

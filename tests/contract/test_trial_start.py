@@ -5,8 +5,6 @@ Its exit code says what failed: the start, or, although etcd runs, `CLIENTS`, a 
 handshake with the running members (`OTHERS`).
 """
 
-from __future__ import annotations
-
 import socket
 import ssl
 import subprocess

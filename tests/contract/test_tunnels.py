@@ -4,8 +4,6 @@
 (as `ssh -R` does). Where sshd forbids both, `relay` connects through bash's /dev/tcp. The host is an sshd on this machine.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil

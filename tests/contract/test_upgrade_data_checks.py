@@ -4,8 +4,6 @@ etcd 3.6 does not start on data with keys of the old v2 API, so `upgrade` finds 
 the v2 store as of etcd's last raft snapshot, so each test writes more entries than `--snapshot-count` before it looks.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """One real etcd member on loopback that serves TLS with our certificates."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """The journeys' clusters have hosts of both Debian versions, whose systemd, sshd and tools differ."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.lab.fixture_types import MIXED

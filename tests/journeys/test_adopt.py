@@ -4,8 +4,6 @@ To *attach* is to write an inventory for a cluster that the other tool keeps man
 `adopting.managers` says whose unit runs etcd on each node: "ours", or "theirs" for that of the old installation.
 """
 
-from __future__ import annotations
-
 import pytest
 import yaml
 

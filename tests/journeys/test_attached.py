@@ -4,8 +4,6 @@
 At the end of its block it asserts that the files of the other tool, the *owner*, are unchanged.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.cluster.attached import changed_after_backup, run

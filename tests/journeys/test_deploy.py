@@ -1,7 +1,5 @@
 """Blank hosts become a cluster, and the cluster gets another setting."""
 
-from __future__ import annotations
-
 import time
 from itertools import pairwise
 from pathlib import Path

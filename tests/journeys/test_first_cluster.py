@@ -1,7 +1,5 @@
 """The README's first commands, then a backup and its restore. This is the journey of `make test`."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

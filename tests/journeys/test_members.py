@@ -3,8 +3,6 @@
 The lab has four hosts, and `drive.list_only_nodes` chooses those in the inventory. `drive.assert_fails` runs `deploy`.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

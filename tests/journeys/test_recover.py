@@ -1,7 +1,5 @@
 """Two of three hosts are lost for good, and the cluster is recovered from the survivor."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -5,8 +5,6 @@ The fixture `former` installs the released version that the test's parameter nam
 `test_released_unfinished.py` beside it has the other changes that can be left unfinished.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

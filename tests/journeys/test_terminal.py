@@ -4,8 +4,6 @@ The SSH key has a passphrase, and sudo needs a password. `answers` pairs the pat
 Each step returns what the terminal has shown.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab import access

@@ -1,7 +1,5 @@
 """From etcd 3.5 to 3.6 while applications write. The way back is in `tests/matrix/releases/`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Fill the lab's cache with etcd releases, from the first source that has them. Each use checks the archive."""
 
-from __future__ import annotations
-
 import fcntl
 import gzip
 import hashlib

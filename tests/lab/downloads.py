@@ -1,7 +1,5 @@
 """Let a lab's nodes download etcd: serve a release in their network, and lend them this computer's curl or wget."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import socket

@@ -1,7 +1,5 @@
 """Run nodes of another architecture on this machine, with qemu."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdctl_remote.errors import Failed

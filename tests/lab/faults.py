@@ -1,7 +1,5 @@
 """Faults for lab nodes: partitions, kills, reboots, full disks and frozen units, and the reset that undoes them."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """The default etcd release of tests, and the types of the fixtures that give releases and labs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Protocol, TypedDict, Unpack

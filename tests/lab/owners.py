@@ -1,7 +1,5 @@
 """Label a test's lab with its process, so that a later run can remove the labs of a killed one."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

@@ -3,8 +3,6 @@
 `python -m tests.lab.prepare demo|check|matrix`. Anything that already exists is only checked.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor

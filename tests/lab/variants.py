@@ -1,7 +1,5 @@
 """Turn a node into a kind of host that operators really have. `faults.reset` undoes it."""
 
-from __future__ import annotations
-
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import LabNode
 from tests.lab.scripts import script

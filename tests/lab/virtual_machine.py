@@ -5,8 +5,6 @@ program syncs. etcd's data has its own disk, because on ext4 each sync of etcd w
 are NVMe, for which Debian's cloud kernel needs no initrd.
 """
 
-from __future__ import annotations
-
 import hashlib
 import shlex
 import shutil

@@ -9,8 +9,6 @@ on the next member for up to 15 times WAIT, with a pause after each round, as cl
 FOLDER/{ca.crt,client.pem} change, the next connection uses the new files.
 """
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

@@ -1,7 +1,5 @@
 """Use a client's credentials from this computer, with etcd's own etcdctl."""
 
-from __future__ import annotations
-
 import subprocess
 import tempfile
 from pathlib import Path

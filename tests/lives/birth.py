@@ -1,7 +1,5 @@
 """How a cluster begins: deployed by this or a released version, or by another tool and adopted, attached or replaced."""
 
-from __future__ import annotations
-
 import shlex
 from contextlib import contextmanager
 from dataclasses import dataclass, replace

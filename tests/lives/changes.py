@@ -1,7 +1,5 @@
 """The changes that can stay unfinished. Whether one is open is read from the hosts and the store, not from the program."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

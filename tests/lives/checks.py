@@ -1,7 +1,5 @@
 """What must hold after every step of a life: see `run.py`. `due_checks` chooses among the checks here."""
 
-from __future__ import annotations
-
 from etcdctl_remote.desired.inventory.abilities import ON_ATTACHED
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import each

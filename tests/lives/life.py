@@ -1,7 +1,5 @@
 """One cluster, its two operators' folders, and the model of what it must hold."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """Run the script of a life on lab nodes. A life is a cluster's birth, followed by a series of steps."""
 
-from __future__ import annotations
-
 import time
 import traceback
 from contextlib import contextmanager

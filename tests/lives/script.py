@@ -1,7 +1,5 @@
 """The birth and the steps of one life, chosen by a seed or read from a text. Needs no nodes."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from hashlib import sha256
 from random import Random

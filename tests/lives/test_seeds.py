@@ -3,8 +3,6 @@
 `make lives SEED="1 2" STEPS=30`, or `make lives REPLAY='…'`: see CONTRIBUTING.md.
 """
 
-from __future__ import annotations
-
 import os
 
 import pytest

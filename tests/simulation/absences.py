@@ -1,7 +1,5 @@
 """Kill a change, take a host away, and end the change without it. Then bring the host back and follow the advice."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 

@@ -3,8 +3,6 @@
 The accounts are an entry in the members' logs. So they are replicated, backed up, restored and lost with the keys.
 """
 
-from __future__ import annotations
-
 from copy import deepcopy
 from dataclasses import dataclass, field
 

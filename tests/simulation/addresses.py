@@ -1,7 +1,5 @@
 """A world in which hosts get new addresses: a member that was started for its old address is unreachable."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from pathlib import Path
 

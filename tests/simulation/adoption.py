@@ -3,8 +3,6 @@
 The world stands in for the inspection of the old installation, its checks, and the first backup.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from etcdctl_remote import scripts

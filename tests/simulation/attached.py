@@ -1,7 +1,5 @@
 """A simulated cluster that another tool runs: no marker guards its members, and an API server uses each."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from dataclasses import dataclass, field, replace
 from urllib.parse import urlsplit

@@ -1,7 +1,5 @@
 """Let a `Terminal` work on a cluster that another tool runs. The world stands in for the search for each host's etcd."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdctl_remote import scripts

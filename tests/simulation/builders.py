@@ -1,7 +1,5 @@
 """Build the desired state of n1 … nN, and a world for it: blank, half deployed or deployed. Vary what is observed."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Nodes of a simulated deployment whose clocks differ from the clock of this computer."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -8,8 +8,6 @@ The world models etcd and systemd where planners depend on them:
 - A member that starts as `new` a second time has forgotten its votes, which fails the test.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The consent of an operator who passes `--yes` and has no terminal."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from etcdctl_remote import errors

@@ -4,8 +4,6 @@ Its hosts send files in etcd's formats, so the real code finds, examines and ran
 to stop had all of `WRITES`, and every other copy has a prefix of them.
 """
 
-from __future__ import annotations
-
 import json
 import zlib
 from collections import Counter

@@ -4,8 +4,6 @@ It models what planners depend on: a member does not answer while it is defragme
 size, any write raises the alarm again while a file exceeds the quota, and all alarms are disarmed together.
 """
 
-from __future__ import annotations
-
 import json
 import zlib
 from collections.abc import Mapping, Sequence

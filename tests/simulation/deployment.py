@@ -1,7 +1,5 @@
 """A simulated cluster with its inventory and a real certificate store, and sessions that work on both."""
 
-from __future__ import annotations
-
 import json
 import zlib
 from collections.abc import Callable, Collection, Mapping, Sequence

@@ -1,7 +1,5 @@
 """An operator who follows the advice of `status` after a disaster. `damaged_cluster.py` has the hosts."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Follow every command that the program advises after a kill, and check the state in which that ends."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, field

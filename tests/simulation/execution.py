@@ -1,7 +1,5 @@
 """Steps, hosts and a fleet that apply a plan to a world instead of running it over SSH."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace

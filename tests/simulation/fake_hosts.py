@@ -1,7 +1,5 @@
 """Sessions without a network: hosts give canned answers or are this machine, or observations are replayed."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Fixtures for tests on the simulated cluster, whose hosts and certificates are all in memory."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterator
 from pathlib import Path

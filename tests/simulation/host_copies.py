@@ -1,7 +1,5 @@
 """A host whose data directory is `etcd`, and whose timer's backups are in `timer`, both in a test's folder."""
 
-from __future__ import annotations
-
 import tempfile
 from dataclasses import replace
 from itertools import repeat

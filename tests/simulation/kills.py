@@ -1,7 +1,5 @@
 """Kill the run of a plan at each of its steps."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from copy import deepcopy
 

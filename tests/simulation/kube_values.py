@@ -1,7 +1,5 @@
 """Keys and values as an API server stores them. The tests with a real API server confirm the field numbers."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass, field, replace
 from typing import Any

@@ -10,8 +10,6 @@ The controllers are as quick as they can be: they act after every transaction. `
 - A volume without its claim is deleted, and so is every object in a terminating namespace.
 """
 
-from __future__ import annotations
-
 from base64 import b64decode
 from dataclasses import dataclass, field, fields, replace
 from datetime import timedelta

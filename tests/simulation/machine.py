@@ -1,7 +1,5 @@
 """One simulated host: its files, its etcd process, and the certificates that it serves and trusts."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The database and the log of a simulated member, in etcd's formats. Each write puts one new key."""
 
-from __future__ import annotations
-
 import io
 import tarfile
 from dataclasses import dataclass

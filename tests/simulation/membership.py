@@ -5,8 +5,6 @@ wrong address is unreachable. A learner neither votes nor answers linearizable r
 returns. No member can be added while too few voters serve.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path

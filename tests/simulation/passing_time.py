@@ -4,8 +4,6 @@ The clock moves for the program and for the members' handshakes. The world stand
 snapshot; the rest of `backup` is real, with its signatures, encryption and locations.
 """
 
-from __future__ import annotations
-
 import hashlib
 import inspect
 import pkgutil

@@ -1,7 +1,5 @@
 """Run `restore`, its undo, `recover` and `start` on a simulated cluster of either installation."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta

@@ -3,8 +3,6 @@
 The world stands in for the search on the hosts. The copies of their files are real.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 

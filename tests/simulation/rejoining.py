@@ -1,7 +1,5 @@
 """An attached cluster whose member list changes. Each member's settings list only itself, as on kubeadm's first node."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 
 from etcdctl_remote.desired.layout import Layout

@@ -1,7 +1,5 @@
 """A world with several releases of etcd: which data each minor version reads, and how the cluster version changes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Skip the waits for a cluster to settle, because a simulated cluster does not change meanwhile."""
 
-from __future__ import annotations
-
 from etcdctl_remote.engine.rollout import stability
 
 

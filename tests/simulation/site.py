@@ -1,7 +1,5 @@
 """A cluster with its surroundings: etcd's accounts, the hosts of clients, the backup timers, the hosts' records."""
 
-from __future__ import annotations
-
 import base64
 import json
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """A world in which data is restored from snapshots, and the previous data is moved aside."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime

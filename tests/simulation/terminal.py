@@ -4,8 +4,6 @@ Parser, tasks, sessions, `run_with_parts`, the executor and the certificate stor
 lock, the observation, what steps do, etcd's API, and the checks of hosts and network.
 """
 
-from __future__ import annotations
-
 import inspect
 import io
 import json

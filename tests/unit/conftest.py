@@ -1,7 +1,5 @@
 """Make encryption with a passphrase cheap for all unit tests. It would take a second each time."""
 
-from __future__ import annotations
-
 import pyrage
 import pytest
 

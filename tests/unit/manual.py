@@ -1,7 +1,5 @@
 """Read the tables of the manual, and name things as it does."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

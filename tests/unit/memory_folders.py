@@ -1,7 +1,5 @@
 """Directories in memory. They speed up tests, because a certificate store syncs every file that it writes."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A release mirror on loopback that can truncate answers, redirect, or demand a login."""
 
-from __future__ import annotations
-
 import ssl
 import threading
 from base64 import b64encode

@@ -1,7 +1,5 @@
 """Run the program as an operator does, in a process of its own, with no terminal and no inventory."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -7,8 +7,6 @@ The output of other programs does not count as such a text.
 Comparing two whole texts to avoid printing a duplicate is allowed, because rewording changes both alike.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass

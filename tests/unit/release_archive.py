@@ -1,7 +1,5 @@
 """A made-up release archive: its version, name, content and checksum."""
 
-from __future__ import annotations
-
 import hashlib
 
 from etcdctl_remote.desired.inventory.model import Version

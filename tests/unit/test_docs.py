@@ -1,7 +1,5 @@
 """The manual keeps up with the program: every task, flag, key of the inventory, link and quoted message."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Iterator

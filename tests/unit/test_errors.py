@@ -3,8 +3,6 @@
 `gather(errors_by_host, doing)` does the merging. `by_host` has an error's text for each host, without the host's name.
 """
 
-from __future__ import annotations
-
 import http.client
 import itertools
 import json

@@ -1,7 +1,5 @@
 """Each feature holds all that only it uses. The import rules in pyproject.toml keep the core from importing one."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from functools import cache

@@ -3,8 +3,6 @@
 `LOADED` runs the installed program, and `CHECKOUT` runs `invoke` in a checkout. `look_up` returns a page's name and text.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

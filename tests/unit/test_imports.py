@@ -1,7 +1,5 @@
 """The import rules in pyproject.toml order the folders. This test covers the files within them."""
 
-from __future__ import annotations
-
 from graphlib import TopologicalSorter
 
 import grimp

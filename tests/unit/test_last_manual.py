@@ -1,7 +1,5 @@
 """What the last release's manual shows still exists, unless the changelog lists it under "Removed"."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

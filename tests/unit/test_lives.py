@@ -4,8 +4,6 @@ A *life* is a long random test of one cluster. Its *script* has the birth, which
 tasks, and mishaps such as a lost disk. A step may leave a change *open*, until a later step `finish` ends it.
 """
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 import pytest

@@ -4,8 +4,6 @@ A *piece* is the tests of one module in one group, such as `("nodes", "tests/mat
 piece, the commit at which it last passed, or `NEVER` or `FAILED`, and how many minutes it takes.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

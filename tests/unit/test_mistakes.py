@@ -5,8 +5,6 @@ That test misconfigures a working cluster, and judges what `status` says. A mist
 etcdctl. A verdict is a *hit* if the advice names the mistake and its host, or rightly calls the cluster healthy.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

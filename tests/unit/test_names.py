@@ -1,7 +1,5 @@
 """A reader can tell the classes and the folders of the package apart."""
 
-from __future__ import annotations
-
 import ast
 from collections import Counter
 from pathlib import Path

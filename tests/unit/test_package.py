@@ -1,7 +1,5 @@
 """The package declares every dependency and ships every file that it needs in a fresh environment."""
 
-from __future__ import annotations
-
 import ast
 import posixpath
 import re

@@ -3,8 +3,6 @@
 A *part* is a target of the Makefile. The parts after `--on-nodes` need a container engine.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -1,7 +1,5 @@
 """The command line, from outside: help runs no task, wrong usage exits with 2, and JSON is one document."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -4,8 +4,6 @@
 It takes the sources by module name. The *planted* uses below show that it finds each form.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The lock file pins every dependency, and works with any package index."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from pathlib import Path

@@ -4,8 +4,6 @@
 cover the check of files' modes, and the recording of processes' arguments by the kernel's audit, or else from /proc.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import shutil

@@ -1,7 +1,5 @@
 """SIGTERM, as `timeout`, systemd or a cron job sends it: the task ends as it does at Ctrl-C."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """Shared test code is in helper modules, so a test module can be changed or removed by itself."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Hypothesis strategies for the answers of a compromised host: text that is special to systemd, a shell or a terminal."""
 
-from __future__ import annotations
-
 import json
 import re
 import unicodedata

@@ -1,7 +1,5 @@
 """What the canary (test writes and reads during a change) saw: the line at the end of a task, and its JSON."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import asdict
 

@@ -5,8 +5,6 @@ are the histories that may be the cluster's last one; if there are several, `ran
 A copy labelled `AFTER_LOSS` is never marked as the best: it comes from members that serve although they lost the data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from string import ascii_uppercase

@@ -1,7 +1,5 @@
 """Say in a few words what a diff of the unit changes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 

@@ -5,8 +5,6 @@ vanishes; if it does not, its last state stays on the screen. This is the only m
 imports rich, and it is loaded only for a terminal.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

@@ -4,8 +4,6 @@
 *dangers* are the severe risks and the plan's own dangers: for them, the operator must type the cluster's name.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Show a running plan: a live display on a terminal, timestamped lines elsewhere."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

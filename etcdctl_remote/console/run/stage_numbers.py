@@ -1,7 +1,5 @@
 """Number the progress of a run by the plan that the operator saw."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Show the progress of a download to this computer that happens outside a plan."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 

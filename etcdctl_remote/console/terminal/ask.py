@@ -1,7 +1,5 @@
 """Ask the person at the terminal. Where there is none, a question raises NoTerminal."""
 
-from __future__ import annotations
-
 import getpass
 import sys
 from collections.abc import Callable

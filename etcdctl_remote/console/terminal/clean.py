@@ -4,8 +4,6 @@ A host's output may carry escape sequences that move the cursor, set the window'
 hide lines. None of that reaches a terminal or a log.
 """
 
-from __future__ import annotations
-
 import re
 
 from ...values.secret import redact

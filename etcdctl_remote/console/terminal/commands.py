@@ -4,8 +4,6 @@ Messages write a command in backticks, without an inventory: `restart --node n2`
 inventory.yaml, which may be another cluster. `Output` passes all that it writes through `Commands.with_inventory`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Show what went wrong: what was seen, on which hosts, and what to do."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Fit lines that may have colours to the width of a terminal."""
 
-from __future__ import annotations
-
 import re
 
 _COLOUR = re.compile(r"(\x1b\[[0-9;]*m)")

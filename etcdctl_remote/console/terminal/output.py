@@ -7,8 +7,6 @@ that a pipe gets what was asked for and nothing else.
 After some seconds without output, a terminal shows a "sign of life": `running for 5 s`.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -1,7 +1,5 @@
 """Handle a standard output that cannot be written to: its reader has exited, or its disk is full."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterator

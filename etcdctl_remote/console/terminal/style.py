@@ -3,8 +3,6 @@
 Lines and tables need no more than this, so only the live display has to import rich.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Mapping
 from typing import TextIO

@@ -4,8 +4,6 @@ The last column wraps within itself. If that is not enough, optional columns are
 columns move below their rows. A column of paths stays in place: a long path continues on the next lines.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property

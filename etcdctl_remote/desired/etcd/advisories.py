@@ -1,7 +1,5 @@
 """Which of etcd's known bugs and vulnerabilities concern a version or a cluster. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

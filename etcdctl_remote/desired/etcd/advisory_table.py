@@ -5,8 +5,6 @@ Lists only what can affect a cluster that this tool runs. For example, GHSA-3wh4
 etcd-io/etcd. Each row of `ADVISORIES` has: name, effect, affected ranges, first fixed patches, and optionally a source.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ..inventory.model import Version

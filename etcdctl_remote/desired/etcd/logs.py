@@ -1,7 +1,5 @@
 """etcd's log targets: named streams, and files, whose directories must exist and be writable for etcd."""
 
-from __future__ import annotations
-
 import json
 import posixpath
 from collections.abc import Iterator, Mapping

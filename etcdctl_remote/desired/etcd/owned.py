@@ -1,7 +1,5 @@
 """etcd's flags that an inventory must not set, mostly because this program *owns* them; each with what to do instead."""
 
-from __future__ import annotations
-
 _PKI = "use `pki` instead: etcdctl-remote creates, installs and renews the certificates"
 _NODES = "list the members under `nodes` instead: they find each other from that list"
 _REMOVE = "remove it"

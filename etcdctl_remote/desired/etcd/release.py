@@ -5,8 +5,6 @@ archive of that release (scripts/release.sh; since 3.4). etcd signs its git tags
 archive: only the checksum can be verified.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -7,8 +7,6 @@ A setting may have the name that any version uses: an old flag, a new flag or a 
 It is translated when it is read, so the same inventory works before and after an upgrade.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator, Mapping

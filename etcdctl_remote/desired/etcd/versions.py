@@ -5,8 +5,6 @@ flag, so it is refused. A newer patch of a known one is accepted: etcd adds and 
 versions, and hardly ever in a patch.
 """
 
-from __future__ import annotations
-
 import json
 from functools import cache
 from pathlib import Path

@@ -5,8 +5,6 @@ The *digest* is a hash of all that etcd reads only at start; a running member wi
 Node certificates and `initial-cluster*` are not in the digest. Adding anything to it restarts every cluster once.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Iterator, Mapping

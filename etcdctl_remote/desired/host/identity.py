@@ -10,8 +10,6 @@ wrote it after the start, an interruption could leave a member without one. The 
 run, in case all hosts are wiped.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Iterable

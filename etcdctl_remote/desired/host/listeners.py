@@ -4,8 +4,6 @@ An entry of the inventory's `listen` is `[SCHEME://]HOST[:PORT]`. As HOST, the w
 node's own address. A missing scheme is taken from the inventory's `tls`, and a missing port from its `ports`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from urllib.parse import urlsplit
 

@@ -4,8 +4,6 @@ Values are escaped here, once: `%` and `$` mean something to systemd, and a valu
 must stay one argument. Control characters are refused, so a value cannot add a line to a file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import cache, lru_cache

@@ -4,8 +4,6 @@ The rules are systemd's (systemd.exec(5), src/core/namespace.c). Nothing below a
 directory mounted over a path hides all below it, except what is `bound` into it. Of such mounts, the innermost decides.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The backup schedule of the nodes, and the files that run it. Pure."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from datetime import timedelta

@@ -9,8 +9,6 @@ The unit has `Restart=on-failure`, without a limit. A removed member exits with 
 in 5 s.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 

@@ -1,7 +1,5 @@
 """What one host should look like: directories, files, links, and a *digest* that shows whether etcd needs a restart."""
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import dataclass
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Notice an edit of `etcd.service.j2`, and refuse one that takes the guard against a start without data away."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from functools import cache

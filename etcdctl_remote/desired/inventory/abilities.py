@@ -1,7 +1,5 @@
 """Which tasks and features a cluster has. We installed a *managed* cluster; another tool runs an *attached* one."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:

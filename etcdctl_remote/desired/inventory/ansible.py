@@ -1,7 +1,5 @@
 """Recognise an Ansible inventory, in INI or YAML, and suggest the command that converts its etcd hosts."""
 
-from __future__ import annotations
-
 import itertools
 import re
 import shlex

@@ -1,7 +1,5 @@
 """The keys of an inventory with `managed: false` (an *attached* cluster, which another tool runs), and their checks."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Mapping

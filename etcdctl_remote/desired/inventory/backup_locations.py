@@ -1,7 +1,5 @@
 """A backup location as written in an inventory or on a command line: a folder or a URL."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

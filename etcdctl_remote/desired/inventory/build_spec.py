@@ -1,7 +1,5 @@
 """From a validated inventory to a `ClusterSpec`: defaults are filled in, and paths anchored at the file."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -5,8 +5,6 @@ wrong type are left to the schema: `mapping(data, key)` is then empty, and `_who
 path of keys to the mistake; with `key=True` it points at the key and not at its value. `Tree` adds line and column.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from ...values.secret import redact, split_login

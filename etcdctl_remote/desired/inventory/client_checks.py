@@ -1,7 +1,5 @@
 """Checks of `clients` and `auth` across their keys. They read the plain data, and leave wrong types to the schema."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from . import value_checks

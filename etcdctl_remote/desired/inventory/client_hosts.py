@@ -3,8 +3,6 @@
 A client's `hosts` may name a node and say no more. That entry then needs the node's address and SSH login for itself.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """A client's `prefix` and `access` limit nothing while etcd's auth is off, so the inventory must say if that is meant."""
 
-from __future__ import annotations
-
 from ...values.finding import Finding
 from ...values.fix import by_hand, run
 from .model import ClusterSpec

@@ -1,7 +1,5 @@
 """Durations as an operator types them: `30d`, `12h`, `2w`, `90m`."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 from ...errors import UsageError

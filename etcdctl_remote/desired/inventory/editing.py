@@ -5,8 +5,6 @@ only in the intended change. Otherwise the file stays as it is, and the message 
 edit that cannot find its place in the text simply has no `text_edits`, and fails that test.
 """
 
-from __future__ import annotations
-
 import copy
 import os
 import shutil

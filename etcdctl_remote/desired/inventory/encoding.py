@@ -1,7 +1,5 @@
 """Read a file that a person saved, up to a size limit: UTF-8, or UTF-16 with a byte order mark (Windows)."""
 
-from __future__ import annotations
-
 import codecs
 import errno
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A first inventory from a few flags, and the JSON Schema for editors."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Sequence

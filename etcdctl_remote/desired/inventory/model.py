@@ -4,8 +4,6 @@ Nothing here knows YAML, files or hosts. Settings are etcd flags by name, withou
 dashes; their values are the strings that go on the command line.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import timedelta

@@ -3,8 +3,6 @@
 Beside its data, a `Tree` records by path the line and column of each part, for messages. These *places* move along.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from .yamltree import Path, Tree

@@ -1,7 +1,5 @@
 """Advice for hosts with an etcd that another tool installed: the commands to repair, replace or adopt it."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable
 from itertools import count

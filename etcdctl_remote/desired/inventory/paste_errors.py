@@ -3,8 +3,6 @@
 The parser reports only the consequence, often a line later. So a paste error near that line is reported instead.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

@@ -4,8 +4,6 @@ Three checks run on the same tree, and none stops the others: YAML itself, the s
 names, addresses), and the checks across keys. Every mistake keeps its line and column.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable
 from dataclasses import replace

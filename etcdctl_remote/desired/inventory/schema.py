@@ -4,8 +4,6 @@ pydantic is slow to load, so only code that reads an inventory or writes its JSO
 `BeforeValidator` expands a short form: `section` reads an empty section as `{}`, `address_as_map` X as `{address: X}`.
 """
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 from pydantic import AfterValidator, BeforeValidator, Field

@@ -1,7 +1,5 @@
 """The types of the values in `inventory.yaml`, each with its check and its conversions. See `schema`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial

@@ -1,7 +1,5 @@
 """Settings that are valid alone but wrong or unwise together. etcd checks most of these at start."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from ..etcd.settings import Complaint

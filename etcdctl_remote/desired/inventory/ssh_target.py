@@ -1,7 +1,5 @@
 """A host as a flag or a list of jump hosts names it: `[USER@]HOST[:PORT]`. Before a port, an IPv6 address is in brackets."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, replace
 

@@ -3,8 +3,6 @@
 What differs from one computer to the next is left out. Any value that could be private is hashed.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ Every message says what is wrong and what was expected. Names and paths end up i
 certificate subjects, file names and a systemd unit, so only simple characters are allowed.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import posixpath
 import re

@@ -4,8 +4,6 @@ The rest of the text keeps its comments, order, quotes and layout; a removed ent
 A `Node` is PyYAML's, and knows its place in the text. Flow style is `{a: 1}` or `[a, b]`; block style is indented lines.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass

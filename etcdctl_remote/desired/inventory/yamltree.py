@@ -5,8 +5,6 @@ the number 3.1, 0755 is 493, 12:30 is 750. Here repeated keys are reported, only
 numbers are read as numbers, and the text as written is kept for messages.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field

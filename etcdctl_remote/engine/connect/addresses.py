@@ -1,7 +1,5 @@
 """Find the IP address of each node for which the inventory has only a network interface or a DNS name."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from ...errors import Failed, UsageError, gather

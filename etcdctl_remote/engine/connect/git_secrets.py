@@ -1,7 +1,5 @@
 """Keep the secrets in a cluster's folders out of git, and report those that git tracks already."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import subprocess

@@ -1,7 +1,5 @@
 """The addresses of nodes that name an `interface` in the inventory: only their hosts know them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial

@@ -4,8 +4,6 @@ Until `deploy` has removed it, it is a member like any other, and the safety che
 removal drops the node's certificates from the store, so the store tells which nodes are left.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator
 from contextlib import closing, contextmanager
 from dataclasses import replace

@@ -5,8 +5,6 @@ from what the other hosts resolve.
 A member whose host or name is gone keeps the address in its certificate, so that tasks work during that outage.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from functools import partial
 

@@ -4,8 +4,6 @@ A host is foreign if its unit has another cluster's token, or if it has *another
 install. `adopt` takes such an installation over, so during an adoption the hosts are a mix of both.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

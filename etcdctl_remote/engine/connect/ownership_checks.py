@@ -4,8 +4,6 @@ An inventory may be a half-edited copy, or name hosts that run an etcd of anothe
 check a task would show, back up or stop another cluster, or advise replacing it with an empty one.
 """
 
-from __future__ import annotations
-
 from ... import scripts
 from ...desired.host.identity import Identity
 from ...desired.layout import Layout

@@ -1,7 +1,5 @@
 """Advice for hosts that a task needs but cannot reach, in case one of them is lost permanently."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from copy import copy

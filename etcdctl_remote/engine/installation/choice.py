@@ -1,7 +1,5 @@
 """Choose the implementation of `Installation` for a session."""
 
-from __future__ import annotations
-
 from ..session.session import Session
 from .interface import Installation
 from .ours import OurInstallation

@@ -4,8 +4,6 @@ A rebuild (a restore, say) gives all members new data. Its switch lasts until th
 how far one run has come.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Our own installation: the inventory says what every host must have. `Installation` documents the methods."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace

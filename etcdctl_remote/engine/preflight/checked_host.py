@@ -1,7 +1,5 @@
 """One host, with everything that its checks need."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 

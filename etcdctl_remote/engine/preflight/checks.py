@@ -1,7 +1,5 @@
 """Preflight: find everything that can make a deploy fail, before the first change."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """The facts of a host that a deploy depends on, collected in one round trip."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections import defaultdict

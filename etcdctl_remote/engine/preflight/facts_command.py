@@ -4,8 +4,6 @@ The script only reads, and needs only coreutils, grep, sed and systemd. It can d
 missing, for example, it reads the kernel's own table.
 """
 
-from __future__ import annotations
-
 from ... import scripts
 from ...desired.etcd import logs
 from ...desired.host import sandbox

@@ -4,8 +4,6 @@
 prints the time from opening the file to the end of the sync. That time does not include the start of `dd`.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Judge the facts of one host for a deploy. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 from statistics import median

@@ -4,8 +4,6 @@ From etcd's tuning guide (etcd.io, "Tuning"): the heartbeat interval should be a
 member, and at least half of one. The election timeout should be ten round trips.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterable, Iterator, Mapping

@@ -4,8 +4,6 @@ systemd's own `systemd-socket-activate` binds the port, and `systemd-socket-prox
 SSH to a TLS server on this computer. Nothing is written or installed on the host.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress

@@ -3,8 +3,6 @@
 A name that leads to another machine, or to another address of the member's host, is found by the network probe.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from urllib.parse import urlsplit
 

@@ -3,8 +3,6 @@
 The settings are Perl, which we do not run. So only plain assignments are understood, and the result is only a warning.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

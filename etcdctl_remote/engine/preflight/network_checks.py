@@ -4,8 +4,6 @@ The *dialler* of a connection is the node that opens it, and the *acceptor* its 
 connection. It was blocked if its outcome is "refused" or "lost" (no response); `Trial.outcome` lists the others.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 

@@ -9,8 +9,6 @@ Each handshake costs this computer 15 ms. So with many hosts, the hosts test mos
 without TLS (see `connections.split`).
 """
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack

@@ -4,8 +4,6 @@ A package with the same unit name restarts or stops our etcd at each update, wit
 data and its user when they are purged. Debian's does both, and can still be purged after it was removed.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass

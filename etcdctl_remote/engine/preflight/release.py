@@ -1,7 +1,5 @@
 """Check that the inventory's version is available: as an archive for this computer to upload, or as a host's package."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from pathlib import Path
 

@@ -4,8 +4,6 @@ The network probe connects each node (the *dialler*) to the peer port of each ot
 the connection. Behind NAT the acceptor sees another source address, which etcd must find in the dialler's certificate.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 
 from ... import scripts

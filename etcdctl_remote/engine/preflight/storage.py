@@ -3,8 +3,6 @@
 The checks only judge facts that were collected before. The *marker* is the file that shows that a host has had a member.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Lint the unit that a deploy would write, on its host, before anything is changed there."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from ...desired.etcd.release import arch_of

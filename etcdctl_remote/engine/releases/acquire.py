@@ -5,8 +5,6 @@ beside a local file). A failed download leaves nothing behind. A cached archive 
 each use, because it may be damaged.
 """
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import io

@@ -4,8 +4,6 @@ A *build* is a package's version: 3.4.23-4+b4 is a build of etcd 3.4.23.
 apt verifies the package against the mirror's signed lists. We only unpack it, so none of its scripts ever runs.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass

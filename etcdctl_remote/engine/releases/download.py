@@ -1,7 +1,5 @@
 """Download one file: retry a busy server, resume a cut transfer, and name the host that failed."""
 
-from __future__ import annotations
-
 import errno
 import http.client
 import re

@@ -1,7 +1,5 @@
 """Request a file from a mirror. A login from the inventory or `~/.netrc` is sent only to its own host."""
 
-from __future__ import annotations
-
 import http.client
 import netrc
 import urllib.error

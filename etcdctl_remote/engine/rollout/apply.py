@@ -1,7 +1,5 @@
 """The phases that every change of the hosts shares: observe, refuse, check, execute, verify."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 

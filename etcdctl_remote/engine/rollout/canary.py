@@ -7,8 +7,6 @@ another member answered it, and would then delete writes that were acknowledged 
 Everything runs in daemon threads, so nothing here can fail a task.
 """
 
-from __future__ import annotations
-
 import secrets
 import threading
 import time

@@ -1,7 +1,5 @@
 """The desired state of a deploy, and how it compares with what runs. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Literal

@@ -7,8 +7,6 @@ so its files are moved aside and it starts again. systemd restarts a failing uni
 stopped first. `SetAside` checks once more on the host that the log has no record, and that no etcd is about to run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 

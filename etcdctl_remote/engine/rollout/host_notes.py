@@ -4,8 +4,6 @@ An ending is recorded, and outranks older notes. A rebuild begins only with all 
 ending deleted the note, a host that returns would open the run again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """The steps that every kind of deploy is made of. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from ...desired.host.spec import HostSpec

@@ -3,8 +3,6 @@
 A copy is best, because it has the keys of the CAs. The hosts have everything else.
 """
 
-from __future__ import annotations
-
 import shlex
 from contextlib import suppress
 from itertools import filterfalse

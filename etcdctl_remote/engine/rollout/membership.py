@@ -1,7 +1,5 @@
 """Helpers for changes of the member list. A gate is a function of the state: it says why to wait, or returns None."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec

@@ -1,7 +1,5 @@
 """Observe a cluster and require a quorum, for tasks that change its members or maintain its data."""
 
-from __future__ import annotations
-
 from ...desired.inventory.abilities import has_store
 from ...observed.state import ClusterState
 from ...pki.generation import Generation

@@ -8,8 +8,6 @@ A note is written before the first change, and deleted after the clients and the
 has one line for each note, because a member may need a repair while another change is unfinished.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """What the operator should know of a deploy before saying yes, besides its steps."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from urllib.parse import urlsplit

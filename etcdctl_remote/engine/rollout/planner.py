@@ -9,8 +9,6 @@ The first deploy is in `first_start`, and a change to a working cluster in `plan
 - An empty host in a cluster that has elected a leader: "new" only if the cluster still waits for that host's first start.
 """
 
-from __future__ import annotations
-
 from ...observed.diagnosis.data_loss import majority_readdressed
 from ...observed.diagnosis.mixed_versions import downgrade_notes
 from ...observed.state import ClusterState, Data

@@ -1,7 +1,5 @@
 """Test the hosts, the network and the new units before a plan runs."""
 
-from __future__ import annotations
-
 from ...local.background import start_in_background
 from ...observed.state import ClusterState
 from ...pki.store_trial import refuse_unsuitable_folder

@@ -1,7 +1,5 @@
 """One member's turn in a rolling change: prepare, transfer leadership, restart. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 

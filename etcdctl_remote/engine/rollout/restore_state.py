@@ -18,8 +18,6 @@ dead host would block the repair of a member. A task that finishes another task'
 Whether a rerun continues depends on whether the new data has had a leader, and never on a clock.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace

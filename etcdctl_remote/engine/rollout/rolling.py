@@ -1,7 +1,5 @@
 """Plan a change to a cluster that has a quorum: files, starts, restarts, new peer URLs and certificates. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial

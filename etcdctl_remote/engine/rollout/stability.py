@@ -4,8 +4,6 @@ One late answer from a busy host, an election, or a start left by an earlier run
 another cluster's data, or a hung member. So a task that judges members observes with `observe_stable`.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 

@@ -4,8 +4,6 @@ etcd reads certificate and key at every handshake, so switching one symbolic lin
 that the switch has worked. "The store" is the folder of certificates on this computer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 A task looks for unfinished changes only after it has seen such a trace, so the common case costs no round trip.
 """
 
-from __future__ import annotations
-
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
 from ...observed.diagnosis.mixed_versions import downgrade_target

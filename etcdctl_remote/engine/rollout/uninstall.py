@@ -1,7 +1,5 @@
 """Remove from a host what `deploy` has installed: for `destroy`, and for a member that is removed. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 from ...desired.etcd import logs

@@ -1,7 +1,5 @@
 """Observe again after a change: a plan is done when nothing is left to do."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from ...desired.host.build_host_spec import REVOCATION_LISTS

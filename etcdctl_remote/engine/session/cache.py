@@ -1,7 +1,5 @@
 """The folders on this computer that all clusters share."""
 
-from __future__ import annotations
-
 import os
 from contextlib import AbstractContextManager
 from pathlib import Path

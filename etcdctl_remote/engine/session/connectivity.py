@@ -1,7 +1,5 @@
 """Test the connections of a cluster's members from end to end. The rules are in `observed/connectivity/`. Only reads."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 

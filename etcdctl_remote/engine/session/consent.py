@@ -7,8 +7,6 @@ A person accepts the dangers that the plan shows, by typing the cluster's name. 
 author could know: see `values/dangers.py`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What a session and its observers share. The class is frozen, but observers update its dictionaries in place."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 

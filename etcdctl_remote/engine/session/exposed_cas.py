@@ -1,7 +1,5 @@
 """Find exposed CAs: members still trust them, but a person who was removed from the shared store has their key."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ...observed.host.change_record import Record

@@ -7,8 +7,6 @@ Their own records know nothing of that run, so the majority of the records canno
 Sides under one id are a split, which the observer finds: see `observed/diagnosis/split.py`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 

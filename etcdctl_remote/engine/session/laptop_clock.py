@@ -4,8 +4,6 @@ Members judge certificates by their own clocks. With a wrong clock here, all cer
 expired, and members reject new ones as not yet valid.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The certificates of a cluster on this computer (the store). A `Generation` is one complete set of them, with keys."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

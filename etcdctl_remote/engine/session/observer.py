@@ -1,7 +1,5 @@
 """Observe all hosts of a cluster at once, and look deeper where a member is unhealthy. Only reads."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from ssl import SSLContext

@@ -6,8 +6,6 @@ in its WAL. A function named `…_reason` says why the host is not ours, or retu
 Without the store, tasks rely on the cluster name in the identity file. Data without a token or marker is foreign.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Report progress of work that is not a plan: on this computer, or on a node that is only read."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Each host stores a record of the last change. They may disagree, so each has one vote (unrelated to raft). Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING

@@ -3,8 +3,6 @@
 An operation never learns how these were made: see `etcdctl_remote.tasks.runner.open_session`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace

@@ -4,8 +4,6 @@ Once an edit of `--data-dir` is undone, nothing on the host names the directory 
 only reads writes nothing on a host, so the journal is the one place for this record.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING

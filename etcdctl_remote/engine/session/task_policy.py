@@ -4,8 +4,6 @@
 choice: a task that says nothing gets every check.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Literal

@@ -1,7 +1,5 @@
 """How an operation talks to the operator. It imports little: it is needed before the first login."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING

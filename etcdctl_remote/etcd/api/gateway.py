@@ -1,7 +1,5 @@
 """etcd's JSON gateway through SSH, over one connection that stays open like a client library's."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

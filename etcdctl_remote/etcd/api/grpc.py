@@ -6,8 +6,6 @@ has the same interface as `Gateway`, and makes one request at a time.
 It is built on `h2`, because `grpcio` cannot use an SSH channel.
 """
 
-from __future__ import annotations
-
 import ssl
 import struct
 import time

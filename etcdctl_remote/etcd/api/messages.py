@@ -4,8 +4,6 @@ Field numbers: api/etcdserverpb/rpc.proto, the same in 3.4 to 3.7. As in the gat
 base64, and zero values are left out.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Mapping
 from dataclasses import dataclass, field

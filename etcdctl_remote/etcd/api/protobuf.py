@@ -4,8 +4,6 @@ A field is a tag, then a number, or a length and that many bytes. `tag >> 3` is 
 Tags, numbers and lengths are varints: 7 bits a byte, the lowest first, and the top bit is set in all bytes but the last.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 _NUMBER = 0

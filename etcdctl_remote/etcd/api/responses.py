@@ -1,7 +1,5 @@
 """Read a member's HTTP responses, within limits of time and size, and recognise a denial by etcd's auth."""
 
-from __future__ import annotations
-
 import http.client
 import io
 import re

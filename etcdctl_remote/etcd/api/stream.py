@@ -1,7 +1,5 @@
 """A connection to a port of etcd through an SSH tunnel, with or without TLS."""
 
-from __future__ import annotations
-
 import errno
 import ssl
 import time

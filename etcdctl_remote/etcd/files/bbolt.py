@@ -9,8 +9,6 @@ We read snapshots ourselves, because a range over all keys would load the cluste
 etcd's API also shows neither history nor pages.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ Only bbolt's meta pages have a checksum. So this checks that pages fit their bra
 no revision is missing, and it looks for sectors of zeros. Other changed bytes inside a key or a value cannot be seen.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field

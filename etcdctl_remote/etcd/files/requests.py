@@ -1,7 +1,5 @@
 """What the request in a log entry is about (api/etcdserverpb/raft_internal.proto). Only etcd applies it. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

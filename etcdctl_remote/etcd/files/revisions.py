@@ -4,8 +4,6 @@ The bucket `key` has an entry for each revision of a key, oldest first. Its name
 for a deletion, and its value a `KeyValue` message (server/storage/mvcc/revision.go, api/mvccpb/kv.proto).
 """
 
-from __future__ import annotations
-
 import sys
 from array import array
 from collections.abc import Iterable, Iterator

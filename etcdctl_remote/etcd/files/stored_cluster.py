@@ -1,7 +1,5 @@
 """What a database says about its cluster, read without etcd (server/storage/schema/bucket.go)."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from pathlib import Path

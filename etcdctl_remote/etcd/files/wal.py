@@ -8,8 +8,6 @@ Format: server/storage/wal/{encoder,decoder}.go, the same in 3.4 to 3.7. Each fr
 CRC-32C, data), and padding to eight bytes.
 """
 
-from __future__ import annotations
-
 import re
 import struct
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Which entries of a member's log can be read, from all its files. Only their positions are kept in memory."""
 
-from __future__ import annotations
-
 import re
 from array import array
 from bisect import bisect_left

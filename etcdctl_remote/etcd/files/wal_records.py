@@ -4,8 +4,6 @@ Each record is checked against the checksum that is stored in the one before. So
 sector also spoils the first record after it.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

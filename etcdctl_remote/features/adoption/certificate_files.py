@@ -3,8 +3,6 @@
 Whatever cannot be adopted raises ValueError.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 

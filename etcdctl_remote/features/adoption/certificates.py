@@ -3,8 +3,6 @@
 A port without TLS gets a CA of our own. The certificates of that CA lie unused on the hosts until `tls` is turned on.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from datetime import UTC, datetime

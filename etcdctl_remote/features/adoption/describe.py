@@ -3,8 +3,6 @@
 Listeners that an inventory cannot express raise ValueError, with one sentence. Other obstacles are not checked here.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

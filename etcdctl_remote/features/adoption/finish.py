@@ -3,8 +3,6 @@
 Certificate folders stay, because others may read them. So do etcdctl, which old scripts use, and all files of packages.
 """
 
-from __future__ import annotations
-
 from ...desired.layout import Layout
 from ...engine.confirmation import confirm_and_execute
 from ...engine.preflight.packages import with_package_warnings

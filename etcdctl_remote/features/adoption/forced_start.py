@@ -1,7 +1,5 @@
 """Refuse while an old unit would start with `force-new-cluster`: an undo or a failed takeover starts that unit."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ... import scripts

@@ -1,7 +1,5 @@
 """How far an adoption has come on each host. This is read from the hosts, so any computer can continue or undo it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass

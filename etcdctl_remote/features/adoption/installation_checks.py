@@ -1,7 +1,5 @@
 """Refuse with a list of all that prevents an adoption, both when `adopt` writes the inventory and when it takes over."""
 
-from __future__ import annotations
-
 import shlex
 import stat
 from collections.abc import Collection, Iterable, Iterator

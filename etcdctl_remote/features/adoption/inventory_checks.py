@@ -1,7 +1,5 @@
 """Refuse an inventory that does not describe the running cluster: an adoption changes only who manages it. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from urllib.parse import urlsplit

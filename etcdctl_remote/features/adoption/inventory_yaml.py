@@ -1,7 +1,5 @@
 """Format the description of a cluster as an inventory, and parse that text again. Pure."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import yaml

@@ -4,8 +4,6 @@ The user logs in with a password, and not with a member's certificate. An applic
 etcd may be set up to take no user name from certificates.
 """
 
-from __future__ import annotations
-
 from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed
 from ...observed.clients.accounts import MARK

@@ -1,7 +1,5 @@
 """What the operator should know of an adoption: before it, and the next steps after it. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 
 from ...desired.etcd import versions

@@ -1,7 +1,5 @@
 """If a member gets new data during an unfinished adoption, replace its old unit with ours while it is stopped. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Read the running etcd on each host that is to be adopted. A host without a usable one is listed as unfit."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Plan the restart of one member from our unit, or from its old one. `repaired` are nodes that earlier stages heal. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 from functools import partial

@@ -4,8 +4,6 @@ Nothing is changed. Its files are read, and its etcdctl is run, as the user that
 in a unit of its own raises Refused. Other obstacles are not checked here.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Mapping, Sequence

@@ -3,8 +3,6 @@
 The *record* is the directory `Layout.ADOPTION` on the host. It keeps what `adopt --undo` needs.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ... import scripts

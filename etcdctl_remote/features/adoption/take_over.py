@@ -13,8 +13,6 @@ Dangers, and what is done about them:
 - Data is never copied, moved or deleted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 

@@ -6,8 +6,6 @@ of the package.
 The data is not touched.
 """
 
-from __future__ import annotations
-
 from posixpath import dirname
 
 from ...desired.host import schedule

@@ -1,7 +1,5 @@
 """What `adopt` found on the hosts: its text and its document."""
 
-from __future__ import annotations
-
 from ...console.terminal.tables import Cell, Table
 from .write_inventory import FoundCluster
 

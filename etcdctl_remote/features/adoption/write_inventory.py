@@ -1,7 +1,5 @@
 """Look at a running cluster, and write its inventory for review. Only the named hosts are contacted, and none changes."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing

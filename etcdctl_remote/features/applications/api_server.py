@@ -1,7 +1,5 @@
 """Parse kube-apiserver's etcd flags the way it does. Source: pkg/server/options/etcd.go in kubernetes/apiserver."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import zip_longest

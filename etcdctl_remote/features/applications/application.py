@@ -1,7 +1,5 @@
 """Try each etcd endpoint in the settings of one Patroni or kube-apiserver, and report the first fault at each."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Test whether an application's host can use etcd: for `check --from HOST`, and for the inventory's clients in `check`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import closing
 from dataclasses import replace

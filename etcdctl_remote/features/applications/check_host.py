@@ -1,7 +1,5 @@
 """Test from an application's host whether it can use the cluster: `check --from`, and `check` for the clients."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Ask a member's client port which of etcd's APIs it serves, each by a request that changes nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from contextlib import closing, suppress
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Try URLs from an application's host, step by step: name, route, port, TLS and APIs. Connects only to members."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 

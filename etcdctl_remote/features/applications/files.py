@@ -1,7 +1,5 @@
 """Look at files as an application does: with its user, and through its mounts. No private key leaves the host."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

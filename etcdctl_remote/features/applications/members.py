@@ -1,7 +1,5 @@
 """What each member demands of a client, by its settings and by requests from its own host."""
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """What any client needs to use the cluster, for the end of `check`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Its files hold passwords. So no message quotes a file, a parser's error or a value that we do not understand.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """Find the Patroni and the kube-apiserver of a host, running or not, with their arguments, variables and user."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Compare an application's settings with what a member demands, once a connection has reached it. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime

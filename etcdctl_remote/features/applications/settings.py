@@ -1,7 +1,5 @@
 """What an application's settings say about etcd, in one form for all applications. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 

@@ -1,7 +1,5 @@
 """An application's CA, certificate and key, and whether it can load them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ Only the named hosts are contacted, and none is changed. The cluster may be in a
 is taken from their settings and their logs. It may even never have formed: then the inventory gets no `cluster_id`.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Recognise members whose data is only that of a first start which has failed. Only reads."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from ...engine.session.session import Session

@@ -1,7 +1,5 @@
 """What the members' settings say of each other. Any setting may be the mistake that keeps a cluster from forming. Pure."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
 from itertools import combinations

@@ -1,7 +1,5 @@
 """What `attach` found on the hosts: its text and its document."""
 
-from __future__ import annotations
-
 from ...console.terminal.tables import Cell, Table
 from ...desired.inventory.model import NodeSpec
 from ...desired.inventory.ssh_target import SshTarget

@@ -4,8 +4,6 @@ During an upgrade from 3.4, passwords must be set through a member that still ru
 password's hash, which 3.4 ignores: it would store an empty password, and keep it after its upgrade.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass, replace

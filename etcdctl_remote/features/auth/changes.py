@@ -4,8 +4,6 @@ Any change makes all JWT tokens stale, so only real differences are written. Onl
 etcdctl-remote created ever lose permissions or are deleted. Such a user is known by the empty role `MARK`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 

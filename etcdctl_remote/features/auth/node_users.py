@@ -7,8 +7,6 @@ Dangers, and what is done about them:
   (see `pki.shared_secrets`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from dataclasses import replace
 

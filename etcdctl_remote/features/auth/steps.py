@@ -1,7 +1,5 @@
 """The step that changes etcd's users, roles or auth. It disturbs no member."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from contextlib import closing

@@ -1,7 +1,5 @@
 """List and fetch the backups that a recovery may use: in the inventory's locations, and from the hosts' own timers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime

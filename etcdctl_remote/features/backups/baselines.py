@@ -9,8 +9,6 @@ A revision is compared with the last accepted backup, not with the highest ever 
 --accept` therefore only has to store a new backup, which every operator's tasks find.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Choose the member whose data is used when there is no quorum, for `recover`, `readdress` and `backup`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -5,8 +5,6 @@ proven, an unproven one never replaces it. The operator is told so, and how to u
 *Proven* means that our signature or the local journal vouches for it. A *drill* is a test restore.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

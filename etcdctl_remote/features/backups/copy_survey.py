@@ -8,8 +8,6 @@ each copy keeps them apart: `AFTER_LOSS` for the history that began when members
 operator has given up, the node's name in a split cluster, and otherwise none.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace

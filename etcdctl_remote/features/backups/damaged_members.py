@@ -1,7 +1,5 @@
 """Salvage the data of members that cannot start, for `recover` and `backup`. Their files are only read."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import partial

@@ -3,8 +3,6 @@
 `etcdutl snapshot status` would not show that a member starts from the file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Report a fallen revision: to the operator as a finding, and to later tasks in the journal."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ...engine.session.session import Session

@@ -3,8 +3,6 @@
 The file is always copied, because others may change a location after the checksum was computed.
 """
 
-from __future__ import annotations
-
 import hashlib
 import shlex
 from collections.abc import Collection, Iterator, Mapping, Sequence

@@ -7,8 +7,6 @@ Dangers, and what is done about them:
 - A folder's database may lack the last writes. So its log is replayed on a copy. The folder is only read.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

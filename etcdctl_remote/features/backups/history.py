@@ -1,7 +1,5 @@
 """Choose whose data a backup saves if several clusters answer, and say why it then does not count. Pure."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from ...desired.inventory.abilities import has_store

@@ -3,8 +3,6 @@
 That is the folders that a task has moved aside, and the *stray* directories in which a task has seen a member run.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

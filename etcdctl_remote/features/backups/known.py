@@ -1,7 +1,5 @@
 """What this computer knows of the backups without asking a remote location: its folders, and its journal for the others."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import datetime

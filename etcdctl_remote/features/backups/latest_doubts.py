@@ -4,8 +4,6 @@ Cron saves a mistake as readily as good data. So the operator must name a backup
 earlier one, or has data that was undone. All evidence is in the backup locations, so every folder decides alike.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

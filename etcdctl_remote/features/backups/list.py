@@ -1,7 +1,5 @@
 """List the stored backups, and check them against `backup.keep` and `backup.max_age`: the *policy*. Contacts no node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta

@@ -4,8 +4,6 @@ The marks are stored before the data changes, because a killed run may be finish
 only gives a warning: it must not hold up a repair.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ...engine.rollout.restore_state import RestoreNote

@@ -1,7 +1,5 @@
 """Copy a member's database and log to this computer. They are only read."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -4,8 +4,6 @@ The operator must choose: rebuild the cluster from a member that is ahead, or ac
 The *lost history* is what the cluster had written before the others lost their data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace

@@ -8,8 +8,6 @@ The evidence is the member's log, or else its database. etcd lists a member as *
 So if a member that has run is listed as unstarted, the others have forgotten it: they have lost their data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace

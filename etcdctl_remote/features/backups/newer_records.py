@@ -4,8 +4,6 @@ The proof is a raft log that is longer than the cluster's, and new writes soon t
 of one member's data. So it stops applying when the member is replaced or restored, and needs no entry that ends it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from datetime import datetime

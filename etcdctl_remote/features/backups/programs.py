@@ -1,7 +1,5 @@
 """etcd's binaries on this computer, if a release archive for its platform is available."""
 
-from __future__ import annotations
-
 import platform
 import shutil
 import tarfile

@@ -1,7 +1,5 @@
 """Delete the backups that `list.py` has marked as `to_delete`: only this cluster's, and only with a valid manifest."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 

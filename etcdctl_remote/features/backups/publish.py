@@ -1,7 +1,5 @@
 """Turn a local snapshot into a backup: encrypt it, sign its manifest, and put both into every store."""
 
-from __future__ import annotations
-
 import hashlib
 import shutil
 from collections.abc import Iterator, Sequence

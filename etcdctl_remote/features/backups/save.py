@@ -19,8 +19,6 @@ The snapshot is encrypted during its *drill* (the test restore), when Python is 
 location gets a file of its own, so one bad sector cannot damage two copies.
 """
 
-from __future__ import annotations
-
 import hashlib
 import time
 from collections.abc import Iterator, Sequence

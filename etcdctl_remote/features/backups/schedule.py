@@ -4,8 +4,6 @@ The nodes decide whose turn it is at every run (`templates/etcd-backup.sh.j2`). 
 computer, and without any one node. No member is stopped, restarted or reconfigured.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections import Counter
 from collections.abc import Iterator, Mapping

@@ -7,8 +7,6 @@ up a repair, so a problem only makes the task incomplete.
 A rebuild applies the key only if no host has a timer: lower limits would delete backups just when they are needed.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ...desired.inventory.model import ClusterSpec

@@ -4,8 +4,6 @@ An inventory without `backup.schedule` leaves the timer as it is, so it is in st
 last. After a kill before it, the next run has nothing to do on the hosts, and edits the file.
 """
 
-from __future__ import annotations
-
 from ...desired.host.schedule import Schedule
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, ScheduleSpec

@@ -1,7 +1,5 @@
 """Prove that a backup is ours: sign its manifest, and record it in the journal."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from ...desired.inventory.abilities import has_store

@@ -1,7 +1,5 @@
 """Choose the member that a snapshot comes from, and check that the others hold the same data."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Find the member with the newest data: read the end of each write-ahead log from disk, whether or not etcd runs."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace

@@ -5,8 +5,6 @@ uses no port and no other user can reach it. If the snapshot has etcd's auth ena
 `programs` is the folder of etcd's binaries. `compact` is a revision to which the member first compacts, or 0 for none.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable

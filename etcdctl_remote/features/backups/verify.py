@@ -5,8 +5,6 @@ only if the backup was *proven* to be ours before, by our signature or by the jo
 Otherwise an unsigned manifest stays unsigned, and one that another key signed is left as it is.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime

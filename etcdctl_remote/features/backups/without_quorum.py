@@ -5,8 +5,6 @@ fails, for example on a full disk, the database file alone is saved. On a host t
 database file is ever saved.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace

@@ -5,8 +5,6 @@ certificate counts as refused if the server presented its own and then closed in
 proves nothing either way.
 """
 
-from __future__ import annotations
-
 import ssl
 from dataclasses import dataclass
 from typing import Literal

@@ -1,7 +1,5 @@
 """Write an application's files, and say which user needs access and what must be restarted."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from ...local.shared_files import ExistingFile

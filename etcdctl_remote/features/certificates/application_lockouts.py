@@ -8,8 +8,6 @@ and it never had what another tool signed with an imported CA. The operator then
 third state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime

@@ -4,8 +4,6 @@ Patroni needs a user and password once auth is on. If it has them while auth is 
 start on etcd 3.6.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from dataclasses import replace

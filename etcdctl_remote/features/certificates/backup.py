@@ -1,7 +1,5 @@
 """Save the whole certificate store as one encrypted file. Contacts no host."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from pathlib import Path

@@ -3,8 +3,6 @@
 All checks come before the first write, and each file is put in place by one rename.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress

@@ -8,8 +8,6 @@ Expired leaves whose CA has lost its key need the same repair. But the key may s
 certificates may still be valid. So only `rotate-certs --ca` does that, and it is a danger.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial

@@ -1,7 +1,5 @@
 """Write the files of a client certificate again, with the current CAs. The store's *register* has all that were issued."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from datetime import datetime
 from pathlib import Path

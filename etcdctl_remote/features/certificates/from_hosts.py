@@ -10,8 +10,6 @@ Dangers, and what is done about them:
 - Private keys are copied to this computer: refused on hosts where sudo logs the output of commands.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Mapping
 from dataclasses import dataclass, replace

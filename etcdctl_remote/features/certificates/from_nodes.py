@@ -4,8 +4,6 @@ Every file is kept byte for byte, so a deploy finds nothing to do. The exception
 majority of nodes decides: otherwise a CA that only one node trusts would become trusted by all.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sized
 from dataclasses import replace

@@ -4,8 +4,6 @@ The checks cover every problem that would otherwise show only when members refus
 are reported at once.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field

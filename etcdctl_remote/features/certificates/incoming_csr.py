@@ -4,8 +4,6 @@ Only a request's public key is used, once its signature proves that the sender h
 and all else are never copied into the certificate. Requests to an external CA are in `outgoing_csr`.
 """
 
-from __future__ import annotations
-
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa

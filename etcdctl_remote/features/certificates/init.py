@@ -7,8 +7,6 @@ A second run does nothing, unless the inventory asks for another protection of t
 them, or decrypts them permanently.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime

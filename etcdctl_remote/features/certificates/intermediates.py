@@ -4,8 +4,6 @@ No CA bundle contains an intermediate. So a certificate's file must carry its in
 The class `Leaf` holds the facts of any one certificate, here also of a CA. `survey.generation` is the certificate store.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 

@@ -9,8 +9,6 @@ has to be revoked. Dangers, and what is done about them:
 - An unrelated file is overwritten: refused, before anything is signed.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from pathlib import Path

@@ -1,7 +1,5 @@
 """List the certificates on this computer, on the nodes' disks, and those that members serve. Only observes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Write the report of `certs` as a Prometheus textfile. Each row is one certificate at one *place*, such as a disk."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

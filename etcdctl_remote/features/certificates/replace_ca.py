@@ -14,8 +14,6 @@ etcd reads its CAs only at its start, so the first and the last state take a rol
 - Restarts need a quorum and every host. If the CA has expired, or cannot renew expired leaves, see `expired_ca`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime

@@ -3,8 +3,6 @@
 Two clocks count: the node's, by which its member verifies others, and this computer's. `survey.generation` is the store.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import timedelta

@@ -3,8 +3,6 @@
 Every task that replaces the store does so with `staging_store` and `swap_in`.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress

@@ -1,7 +1,5 @@
 """Verify that every member refuses the revoked certificates and accepts a valid one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
 from functools import partial

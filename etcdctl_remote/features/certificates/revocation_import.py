@@ -1,7 +1,5 @@
 """Import revocation lists (`--crl`), from the CA's owner or from a node. Each of etcd's ports, client and peer, has one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Find the certificates to revoke (the *targets*), and create the revocation list of each port. Contacts no host."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime

@@ -9,8 +9,6 @@ Revocations are stored and uploaded with the nodes' certificates (the `Generatio
 - A restart may have to wait, or be impossible: members that already read a list get the new one first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime

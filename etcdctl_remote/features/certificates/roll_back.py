@@ -8,8 +8,6 @@ The store keeps each version of the certificates as a *generation*. The nodes' c
 - The former leaves have expired, were revoked, or belong to a destroyed cluster: refused.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from datetime import UTC, datetime

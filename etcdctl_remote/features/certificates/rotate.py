@@ -12,8 +12,6 @@ Unhealthy members get their certificates first, all at once; those that crashed 
 host is left out, and the task ends as incomplete. An expired CA needs an outage: see `expired_ca`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime

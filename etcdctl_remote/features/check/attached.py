@@ -1,7 +1,5 @@
 """`check` on an attached cluster: test and grade its members and connections. It changes nothing, and opens no port."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

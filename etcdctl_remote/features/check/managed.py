@@ -1,7 +1,5 @@
 """Preflight: look for everything that can make a deploy fail."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """What `check` says about clients: what any client needs, and the test from an application's host."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 

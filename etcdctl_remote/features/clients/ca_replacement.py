@@ -1,7 +1,5 @@
 """Give the inventory's clients new files after each state of a CA replacement: trust both CAs, switch, trust the new."""
 
-from __future__ import annotations
-
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.session import ConfirmedSession
 from ...engine.session.task_policy import ClientUpdate

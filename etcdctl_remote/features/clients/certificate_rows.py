@@ -1,7 +1,5 @@
 """The rows of `certs` for the clients: one for each *place* (a client on one host), with the flaws of its files."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -8,8 +8,6 @@ A *place* is one client on one host. It is *behind* while it lacks its new files
 - The run may be killed: secrets are saved first, and the symlink `loaded` shows which client still needs a reload.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime

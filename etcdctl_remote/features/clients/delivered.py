@@ -3,8 +3,6 @@
 A *set* is a subdirectory with one version of all those files. The links `current` and `loaded` each name a set.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Mapping

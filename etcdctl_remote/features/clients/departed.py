@@ -1,7 +1,5 @@
 """Find the clients that have left the inventory, and whose certificates still work."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClientSpec

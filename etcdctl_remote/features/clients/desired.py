@@ -1,7 +1,5 @@
 """What the clients should have: certificates, logins, accounts in etcd, and files."""
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Mapping

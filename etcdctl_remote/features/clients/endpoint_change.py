@@ -11,8 +11,6 @@ A member that listens on both endpoints would be faster than that wait, but cost
 a member is removed.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace

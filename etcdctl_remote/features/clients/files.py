@@ -1,7 +1,5 @@
 """The files that one client should have, in `client.to/HASH/`. The link `current` selects one such set of files. Pure."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass

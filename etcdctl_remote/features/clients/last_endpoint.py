@@ -3,8 +3,6 @@
 That state is left by a change of ports or addresses that did not end. Otherwise no client's host is asked.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ...engine.change import Part

@@ -3,8 +3,6 @@
 A *place* is one client on one host. `Delivered.current` names the set of files that it has, and is empty before the first.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterator, Sequence
 

@@ -4,8 +4,6 @@ A *place* is one client on one host; it is *behind* while it lacks its files. A 
 as unfinished (`holds_rebuild_open`) while a place is behind, unless its host is only unreachable (*absent*).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from typing import TYPE_CHECKING

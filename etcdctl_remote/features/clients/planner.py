@@ -1,7 +1,5 @@
 """Plan for the clients: first grant access, then deliver files to each *place* (a client on a host), last revoke access."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass

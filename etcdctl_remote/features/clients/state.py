@@ -1,7 +1,5 @@
 """Observe the clients' directories and etcd's accounts. A failing host of a client is reported, not raised."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from typing import NamedTuple

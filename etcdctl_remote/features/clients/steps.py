@@ -3,8 +3,6 @@
 Each *set* of files is a directory that is named by 16 hex digits. The links `current` and `loaded` each select a set.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Try a client's access with its own certificate and password, as etcd will see them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from contextlib import closing
 

@@ -3,8 +3,6 @@
 A host that cannot be reached keeps its files, which no longer give access.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Compare the members' data: by their hashes, and by their databases where the hashes leave a question open."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The result of comparing the members' data, and what repairs a difference. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field

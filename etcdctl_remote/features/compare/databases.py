@@ -4,8 +4,6 @@ Unlike a hash, that takes a download from each member. But it delays no write, n
 A `History` is one downloaded database, with its revisions. `hashed` is the result of the comparison by hashes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

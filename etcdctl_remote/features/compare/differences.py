@@ -6,8 +6,6 @@ is a protobuf `KeyValue`. Both files are read side by side, in the order of thes
 whose old revisions one file has compacted and the other has not.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -7,8 +7,6 @@ Hashes are tried before snapshots, which cost a download from every member. The 
 revision, and the others are asked for the hash at that same revision.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from ...engine.session.session import Session

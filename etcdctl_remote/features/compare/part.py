@@ -1,7 +1,5 @@
 """The last check of every change: the members must not serve different data."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ...engine.change import ChangeRun, Part

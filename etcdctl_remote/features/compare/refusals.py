@@ -1,7 +1,5 @@
 """Refuse to copy or discard data while the members disagree: the wrong data could become that of the majority."""
 
-from __future__ import annotations
-
 from ...engine.session.session import Session
 from ...errors import Refused
 from ...observed.state import ClusterState

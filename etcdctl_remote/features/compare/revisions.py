@@ -5,8 +5,6 @@ that reported less get such a read, and neither writes nor a slow member raise a
 difference, and different values at the same revision do not show.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING

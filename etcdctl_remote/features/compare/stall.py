@@ -4,8 +4,6 @@ etcd reads what is not in memory one page at a time. For 1 GiB that took 10 to 2
 host reads the file first. `python -m bench --part sizes` measures what clients see.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ... import scripts

@@ -1,7 +1,5 @@
 """`compare`: which members hold the same data, and the first keys that differ. It never shows a value."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ...console.terminal.tables import Cell, Table

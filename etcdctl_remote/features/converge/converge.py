@@ -10,8 +10,6 @@ Dangers, and what is done about them:
 - The run may be killed anywhere. The next one observes the gap that is left, and each procedure continues its own work.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from ...engine.rollout import pending_change

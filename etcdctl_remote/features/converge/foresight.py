@@ -3,8 +3,6 @@
 Such a state serves only the plan that is shown. When its turn comes, each phase observes again, and passes its own gates.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Find the differences from the inventory that need more than new files and restarts."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ...desired.inventory.model import Version

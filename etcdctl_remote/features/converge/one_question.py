@@ -1,7 +1,5 @@
 """Show all phases as one plan, ask once, and run them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace

@@ -3,8 +3,6 @@
 `forecast` refuses what could not work, returns the phase's plan, and moves the `Outlook` past it. `run` does the work.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime

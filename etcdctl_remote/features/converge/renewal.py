@@ -1,7 +1,5 @@
 """Decide which certificates a deploy renews: those that are due, if this computer can sign without a person's help."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Tell whether this computer could issue a certificate now, without decrypting a key or asking a CA."""
 
-from __future__ import annotations
-
 import os
 
 from ...desired.inventory.model import ClusterSpec

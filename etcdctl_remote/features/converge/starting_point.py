@@ -1,7 +1,5 @@
 """Observe the cluster for all phases, and refuse what its present members would make any of them refuse later."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from ...desired.etcd.settings import at_release

@@ -1,7 +1,5 @@
 """Sum up a deploy in its title."""
 
-from __future__ import annotations
-
 from ...engine.rollout.desired_state import DesiredState, without_bootstrap_flags
 from ...observed.state import ClusterState
 from ...pki.reasons import renewals

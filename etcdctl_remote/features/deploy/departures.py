@@ -3,8 +3,6 @@
 A client with `remove: true` is revoked in any case. That is what was asked for, so it is no danger.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime

@@ -10,8 +10,6 @@ Dangers, and what is done about them:
   plans the rest from what it observes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 

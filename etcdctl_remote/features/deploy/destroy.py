@@ -5,8 +5,6 @@ deletes them. The CAs on this computer stay. The cluster token is replaced, so t
 can never join the next cluster.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime

@@ -4,8 +4,6 @@ After a restore by hand, the keys are only in the database. The log looks like t
 one entry for each member. So the leader sends an empty member no snapshot, and it serves only what is written later.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from ...desired.inventory.abilities import has_start_guard

@@ -7,8 +7,6 @@ Dangers, and what is done about them:
 - Ending http locks out the clients that still use it. They are looked for first, and each is a danger of the plan.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import get_args
 from urllib.parse import urlsplit

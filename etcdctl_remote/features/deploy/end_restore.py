@@ -3,8 +3,6 @@
 Such a *run* leaves a `note` on the hosts, and then *switches*: each host moves its old data aside, and gets the new data.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from ...engine.installation.interface import Installation

@@ -1,7 +1,5 @@
 """Backups of a cluster whose hosts are blank: `deploy` and `status` mention them before a new cluster is created."""
 
-from __future__ import annotations
-
 from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem

@@ -1,7 +1,5 @@
 """Write a new inventory. An existing file is never overwritten."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from dataclasses import replace

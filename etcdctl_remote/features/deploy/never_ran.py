@@ -3,8 +3,6 @@
 Every other member without data has lost it, and is never started.
 """
 
-from __future__ import annotations
-
 from ...desired.inventory.abilities import has_start_guard
 from ...desired.inventory.model import ClusterSpec, MemberPlace
 from ...engine.session.session import Session

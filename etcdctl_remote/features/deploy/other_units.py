@@ -1,7 +1,5 @@
 """Find the etcd of other installations that a first deploy would collide with, whether it runs or not. Only reads."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass

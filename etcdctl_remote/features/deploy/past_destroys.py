@@ -1,7 +1,5 @@
 """Find what earlier runs of `destroy` have left: each moved the members' data aside, under a name with its date."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

@@ -5,8 +5,6 @@ the first bytes of the packets for a while. A connection that stays silent, such
 reported, unless another connection from its address is seen to use TLS.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from ... import scripts

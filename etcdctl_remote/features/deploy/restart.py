@@ -12,8 +12,6 @@ Dangers, and what is done about them:
 Nothing is remembered: after an interrupted run, the next one restarts every member again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from ...desired.inventory.model import ClusterSpec

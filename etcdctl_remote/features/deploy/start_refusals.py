@@ -3,8 +3,6 @@
 A member with newer data than a majority that already serves is refused elsewhere, in `recovery/newer_data_part.py`.
 """
 
-from __future__ import annotations
-
 from ...engine.session.session import Session
 from ...engine.session.stray_records import read_strays
 from ...errors import Refused, mark_unchanged

@@ -1,7 +1,5 @@
 """Start or stop all members. Stopping them stops everything that depends on etcd, so it needs confirmation."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 

@@ -10,8 +10,6 @@ Dangers, and what is done about them:
   Once all files are written, the cluster looks like one that was stopped on purpose: it is left to `start`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial

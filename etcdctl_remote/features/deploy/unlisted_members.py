@@ -1,7 +1,5 @@
 """Find members that the inventory lacks, which `stop` and `destroy` cannot reach. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

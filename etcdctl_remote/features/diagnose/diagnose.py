@@ -1,7 +1,5 @@
 """Find why a cluster is slow or down: read each host's counters twice, and its log, and apply `rules.py` to that."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Callable, Iterator

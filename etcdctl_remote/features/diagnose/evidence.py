@@ -1,7 +1,5 @@
 """What was measured and logged on each host, in the form that the rules read. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The links between members, as the kernels measured them and as the logs tell. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 

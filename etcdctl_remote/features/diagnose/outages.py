@@ -3,8 +3,6 @@
 The advice is left to `status`, which also knows the certificates and any unfinished task.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

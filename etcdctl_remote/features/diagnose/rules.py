@@ -5,8 +5,6 @@ etcd blames the disk for every late heartbeat. The counters in `member.host` com
 are read twice: `host[name]` is the second value, `rise` its growth, `rate` that per second, and `ratio` that of two rises.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator

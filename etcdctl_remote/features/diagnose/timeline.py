@@ -1,7 +1,5 @@
 """Elections, restarts and slow periods of all members, in the order of time. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """`diagnose`: the timeline, then each cause with its numbers and what helps."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta

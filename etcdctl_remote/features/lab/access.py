@@ -1,7 +1,5 @@
 """Write a lab's files: the SSH key, the password of `admin`, the nodes' host keys, and an inventory that works at once."""
 
-from __future__ import annotations
-
 import os
 import secrets
 import stat

@@ -1,7 +1,5 @@
 """The container engine: use a running one, or else install and start Debian's `docker.io`."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import subprocess

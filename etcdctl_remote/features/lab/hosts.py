@@ -1,7 +1,5 @@
 """Containers that act as hosts: create them, wait for their boot, and run commands in them without SSH."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import ipaddress

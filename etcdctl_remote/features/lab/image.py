@@ -4,8 +4,6 @@ No registry is needed: `mmdebstrap` makes the root file system (about 30 s), the
 it. An image is named after its recipe, so a second run reuses it and a changed recipe builds a new one.
 """
 
-from __future__ import annotations
-
 import hashlib
 import tempfile
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The machine the lab runs on: its programs, packages, limits and package mirror."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import platform

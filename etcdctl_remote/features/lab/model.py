@@ -1,7 +1,5 @@
 """The data classes that describe a lab: its shape, its nodes and its files."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path

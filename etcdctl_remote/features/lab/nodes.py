@@ -3,8 +3,6 @@
 A lab belongs to the folder that holds its files. Another folder may have a lab of the same name.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 import shutil

@@ -3,8 +3,6 @@
 It is laid out as the official site is: `v3.6.18/etcd-v3.6.18-linux-amd64.tar.gz` beside `v3.6.18/SHA256SUMS`.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Decide which work is due, so that an hour without any takes no lock and writes no journal."""
 
-from __future__ import annotations
-
 from ...desired.inventory.abilities import has_store
 from ...engine.session.session import Session
 from ...errors import Problem

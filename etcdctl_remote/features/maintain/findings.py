@@ -1,7 +1,5 @@
 """Pick from the reports of other tasks what needs a person, each with its fix. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from ...errors import Problem

@@ -10,8 +10,6 @@ Dangers, and what is done about them:
 Each part has a session of its own, with that task's checks, lock and entries in the journal.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field

@@ -11,8 +11,6 @@ Dangers, and what is done about them:
 - A restart of the members would disturb clients. The new member list is written into their units, without a restart.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial, reduce

@@ -1,7 +1,5 @@
 """Check the flags of the member tasks against the inventory, before any connection. A function is named for its task."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from pathlib import Path
 

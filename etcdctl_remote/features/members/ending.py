@@ -1,7 +1,5 @@
 """Delete the note by which the hosts record an unfinished member change. Clients and schedule are updated first."""
 
-from __future__ import annotations
-
 from ...desired.inventory import reader
 from ...desired.inventory.abilities import has_store
 from ...desired.layout import Layout

@@ -1,7 +1,5 @@
 """Keep etcd's flag `--initial-cluster` in the systemd units equal to the member list. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Mapping, Sequence

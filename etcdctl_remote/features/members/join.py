@@ -5,8 +5,6 @@ safe for a learner, which never counts for the quorum, whether it starts or not.
 A *gate* is a function of a fresh observation. It returns why a stage must still wait, or None.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 

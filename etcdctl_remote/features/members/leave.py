@@ -4,8 +4,6 @@ A member that is still in the member list counts for the quorum, even if its hos
 host waits until a majority of the others has confirmed the removal.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime

@@ -1,7 +1,5 @@
 """List all members, and all nodes that are not members, with what to do about each."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Literal

@@ -4,8 +4,6 @@ The successor must *count for the quorum*: it responds, is not behind, and its h
 just booted does not count yet, but the gate (the safety check) waits for it. `without_recent_boots` predicts that state.
 """
 
-from __future__ import annotations
-
 from ...desired.inventory.model import ClusterSpec
 from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import membership

@@ -1,7 +1,5 @@
 """What `add-node` and `replace-node` do for a host before it joins: certificates, checks, the release archive."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from datetime import timedelta

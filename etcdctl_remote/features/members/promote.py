@@ -1,7 +1,5 @@
 """Make a learner a voter, once it has caught up. etcd itself decides that; no flag overrides it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ...desired.inventory.model import ClusterSpec

@@ -8,8 +8,6 @@
 The inventory may name another cluster's hosts. So a host is identified by its files, never by its address.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from ...desired.inventory.model import ClusterSpec

@@ -5,8 +5,6 @@ acknowledged write is lost and revisions stay as they are. With less than a majo
 best copy of the data is a backup or a damaged member.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial

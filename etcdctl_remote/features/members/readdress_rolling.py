@@ -8,8 +8,6 @@ Dangers, and what is done about them:
   time, behind the same gate as any restart, and certificates name both addresses until then.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 

@@ -8,8 +8,6 @@ Dangers, and what is done about them:
 The move itself, and its dangers, are those of `readdress_rolling`.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from ...desired.inventory import editing

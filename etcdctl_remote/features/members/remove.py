@@ -14,8 +14,6 @@ Dangers, and what is done about them:
 - After a killed run, the node is in the inventory but no member, as if it were new. A note on a voter records the removal.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime

@@ -6,8 +6,6 @@ Dangers, and what is done about them:
 - Its data may be the last good copy. The task is refused while the serving members' data differs, and deletes no data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime
 

@@ -13,8 +13,6 @@ Dangers, and what is done about them:
   until the change has ended. After that, replacing a healthy voter must be confirmed with the cluster's name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime

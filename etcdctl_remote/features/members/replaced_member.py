@@ -3,8 +3,6 @@
 Each run first leaves a *note* (`PendingChange`) on the new node, with the name and id of the member that it removes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Which address SSH uses for a node whose address changes from `old` to `new`. If it uses `new`, check that it works."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import replace

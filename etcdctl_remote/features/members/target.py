@@ -1,7 +1,5 @@
 """Find the node or member that `--name` means, and refuse where that is ambiguous. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

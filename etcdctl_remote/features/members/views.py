@@ -1,7 +1,5 @@
 """`members`: its table and its document."""
 
-from __future__ import annotations
-
 from ...console.terminal.tables import Cell, Table
 from ...values.codes import code_of
 from .members import MemberRow, Members

@@ -11,8 +11,6 @@ Routine work, such as a rolling restart, must fire no rule. So a rule's `lasting
 short event stays visible: for the whole window of a rate, and as a single sample for a minute, by default.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Literal, NamedTuple

@@ -1,7 +1,5 @@
 """The Grafana dashboard: the tiles of `tiles.py`, then what needs attention, then load, then the causes of slowness."""
 
-from __future__ import annotations
-
 import hashlib
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The files for Prometheus and Grafana, for the task `monitoring` and for a client of kind `prometheus`."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """Write the files for Prometheus and Grafana into a folder on this computer."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

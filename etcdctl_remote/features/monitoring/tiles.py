@@ -3,8 +3,6 @@
 A tile stops being green at the limit of its alert. It has no value while the file of metrics is absent, old or incomplete.
 """
 
-from __future__ import annotations
-
 from typing import Literal, NamedTuple
 
 from ...desired.inventory.model import ClusterSpec

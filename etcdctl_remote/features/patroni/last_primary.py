@@ -3,8 +3,6 @@
 A *member* here is a PostgreSQL server, and its *report* is its key in etcd. The `record` was made when the pause began.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 

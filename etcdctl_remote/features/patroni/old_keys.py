@@ -1,7 +1,5 @@
 """Find the keys that clients act on when old data is restored: those with a lease (locks, leaders), and Patroni's."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field

@@ -14,8 +14,6 @@ Dangers, and what is done about them:
 - The run may be killed. A later run can tell our pause from the operator's, and end it: see `record.py`.
 """
 
-from __future__ import annotations
-
 import time
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Patroni's part of every change: pause it before an outage (`outage_pause.py`), and resume it at the end (`resume.py`)."""
 
-from __future__ import annotations
-
 from ...engine.change import ChangeRun, Part
 from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed, Problem

@@ -1,7 +1,5 @@
 """Read Patroni's keys from etcd, and warn of versions of Patroni that fail with etcd. #N is an issue of Patroni's."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing

@@ -9,8 +9,6 @@ switch, and is lost if etcd is lost. A pause set beforehand is overwritten by th
 too late. So a temporary etcd writes the pause into the snapshot.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from functools import partial

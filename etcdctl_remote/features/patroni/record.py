@@ -1,7 +1,5 @@
 """Tell our pause of a scope (one Patroni cluster) from the operator's, and record in etcd what a run needs to end it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection
 from dataclasses import dataclass

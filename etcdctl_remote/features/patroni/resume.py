@@ -12,8 +12,6 @@ Dangers, and what is done about them:
 The primary's keys alone prove nothing: they outlive a restart of etcd. A *cycle* is the time in which each Patroni reports.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """The step that changes some keys of a snapshot, before any member is built from it."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from collections.abc import Callable, Iterable

@@ -1,7 +1,5 @@
 """Check that a backup fits the cluster, and describe the backup in the plan of a restore. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from urllib.parse import urlsplit
 

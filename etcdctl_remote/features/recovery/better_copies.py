@@ -3,8 +3,6 @@
 Copies share a *history* if one continues the other. A restore, a split or a start without data begins a new history.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -9,8 +9,6 @@ etcd records neither who deleted a key, nor when. So a *deletion* is recognised 
 Only *lasting* keys count. Those with a lease, and what Kubernetes' controllers make and remove, go all the time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import groupby

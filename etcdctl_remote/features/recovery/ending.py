@@ -3,8 +3,6 @@
 A *rebuild* is a restore, a recovery or an undo. A *part* follows a task's plan; `tasks/runner/parts.py` has their order.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from ...engine.change import ChangeRun, Part

@@ -4,8 +4,6 @@ The snapshot is made before the operator confirms, so the plan says exactly what
 restore: the new data is prepared beside the damaged files, which are then moved aside.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Rebuild a cluster from the sound data of one member, for `recover` and `readdress`. `recover.py` lists the dangers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace

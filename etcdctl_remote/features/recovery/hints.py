@@ -1,7 +1,5 @@
 """What a rebuild adds to an error: how to continue, and how to go back."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path

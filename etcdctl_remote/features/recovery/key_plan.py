@@ -1,7 +1,5 @@
 """Plan which *former* keys (from a backup or a revision) are written: the missing, and with `overwrite` the differing."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Read the keys that a restore may write, from a backup or from the cluster's history, and those that a member has now."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass, field, replace

@@ -4,8 +4,6 @@ Such a node is left out of the new cluster, so its data is not among the copies 
 with the last writes.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from ...engine.change import Part

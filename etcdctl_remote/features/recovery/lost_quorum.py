@@ -1,7 +1,5 @@
 """Refuse a recovery unless the quorum is lost for good. Pure."""
 
-from __future__ import annotations
-
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...observed.diagnosis import data_loss

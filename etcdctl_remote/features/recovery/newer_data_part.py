@@ -3,8 +3,6 @@
 *Newer data* has acknowledged writes that the serving members lack. The operator decides which side's data is kept.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ...engine.change import Part

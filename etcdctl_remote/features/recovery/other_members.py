@@ -1,7 +1,5 @@
 """Old members that are not in the inventory. If they keep running after a rebuild, there are two live clusters."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from itertools import product
 

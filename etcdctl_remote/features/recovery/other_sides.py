@@ -1,7 +1,5 @@
 """A *side* is a host whose data has diverged from the data that a recovery keeps. Each side is saved as a backup."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress

@@ -5,8 +5,6 @@ all members start together. The new cluster has a random token and so a new id: 
 Each host keeps a *note* (`RestoreNote`) of the last run, from which an undo or a rerun finds the old data.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress

@@ -17,8 +17,6 @@ Dangers, and what is done about them:
 - The run may be interrupted. The next run starts from the same data, or only finishes it if the new cluster is up.
 """
 
-from __future__ import annotations
-
 import functools
 from dataclasses import replace
 from datetime import UTC, datetime

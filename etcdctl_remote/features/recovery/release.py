@@ -5,8 +5,6 @@ restarted. During a downgrade the inventory has the newer version, which reads b
 data decides whether a rebuild is possible.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ...desired.inventory.abilities import allows

@@ -23,8 +23,6 @@ Dangers, and what is done about them:
   block every later restore of that backup.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial

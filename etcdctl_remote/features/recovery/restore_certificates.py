@@ -4,8 +4,6 @@ Whoever created the backup has the keys of the CA that the cluster will trust. S
 the operator must confirm with the cluster's name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime
 

@@ -13,8 +13,6 @@ Dangers, and what is done about them:
   plan leaves out or warns of, and the *second look*, which checks later that the objects are still there.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace

@@ -5,8 +5,6 @@ starts afresh instead: the current data then has the newest writes, so it is the
 A run is known by its `note` on the hosts. It is *switching* from that note until its new data serves.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Build etcd's restore command. It raises the revision above all that a client can have seen, so watchers list again."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import datetime
 

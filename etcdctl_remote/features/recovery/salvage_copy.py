@@ -1,7 +1,5 @@
 """`salvage`: make a snapshot from a copy of a data directory on this computer. It needs no inventory and no host."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -4,8 +4,6 @@ The history is read from a snapshot. Reads at old revisions would miss keys that
 does not say when it has caught up.
 """
 
-from __future__ import annotations
-
 import shutil
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set

@@ -1,7 +1,5 @@
 """Test-restore a backup (a *drill*) before a cluster is built from it, and compare the result with its manifest."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC

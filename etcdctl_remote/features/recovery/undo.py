@@ -14,8 +14,6 @@ Dangers, and what is done about them:
 Renames are also used if the old data has no majority, or if etcd cannot raise revisions and the data needs no change.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Undo a restore by renaming the old directories back. Revisions go back with them: see `undo` for when this is used."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime

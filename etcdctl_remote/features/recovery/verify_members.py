@@ -1,7 +1,5 @@
 """After a rebuild: check that all members hold the same data, and that it is the backup's."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The result of `salvage`, which makes a snapshot from a damaged member's files. `proof` is that snapshot's test restore."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Plan to move aside an etcd that another tool has installed, and forecast the hosts without it. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import PurePosixPath

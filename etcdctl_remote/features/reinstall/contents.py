@@ -4,8 +4,6 @@ Whatever cannot be read counts as use. So does a log (WAL) that does not reach b
 the v2 API is deleted, only the log shows that it existed.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Copy the files of another installation's members here, and see if they were ever used. Unreadable ones count as used."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from ... import scripts

@@ -1,7 +1,5 @@
 """Say why the etcd of another installation must not be replaced. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import chain

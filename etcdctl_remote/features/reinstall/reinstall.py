@@ -10,8 +10,6 @@ Dangers, and what is done about them:
 - Nothing is deleted: every file and directory gets the date appended to its name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """What another version means for etcd's auth: it may deny us the members' status, or not work with a client."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from ... import scripts

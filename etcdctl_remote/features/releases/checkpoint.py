@@ -6,8 +6,6 @@ snapshot too. A quiet cluster writes no snapshot for 10,000 entries, but etcd wr
 downgrade is started and cancelled at once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 

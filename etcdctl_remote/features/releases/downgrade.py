@@ -12,8 +12,6 @@ Dangers, and what is done about them:
 - The run is killed: the downgrade stays in progress. The same command continues it; `upgrade` cancels it.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

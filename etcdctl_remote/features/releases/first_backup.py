@@ -4,8 +4,6 @@ One location is enough. Going on without a usable backup is a danger: the plan s
 operator is asked again if that turns out only later. The backup comes before every step, so a no still changes nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace

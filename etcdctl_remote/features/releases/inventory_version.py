@@ -1,7 +1,5 @@
 """Keep the inventory's `version` at the release that all members run. From 3.6 on, the file also loses `enable-v2`."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

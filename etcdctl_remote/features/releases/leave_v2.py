@@ -6,8 +6,6 @@ a snapshot, so the members run with a low `snapshot-count` until they restart wi
 their removal. They are read from such a snapshot, because the API does not list all; to remove them, the API must be on.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 A release site has no index that all mirrors share, so after 3.6.4 we ask for the checksums of 3.6.5, 3.6.6 and so on.
 """
 
-from __future__ import annotations
-
 import io
 import time
 from collections.abc import Collection

@@ -8,8 +8,6 @@ The previous version can start only until the cluster version changes. A member 
 left as it is, because another version would not open its ports. So is a member whose host is shutting down.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import NoReturn

@@ -1,7 +1,5 @@
 """What `upgrade` and `downgrade` share before any member stops: the refusals and the preparation."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 

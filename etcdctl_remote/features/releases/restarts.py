@@ -1,7 +1,5 @@
 """Restart the members with another version, one at a time. Verify the result, or report how far it got."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace

@@ -15,8 +15,6 @@ Dangers, and what is done about them:
 - The run is killed: the next one sees what each member runs, and continues if all are healthy.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime

@@ -4,8 +4,6 @@ etcd changes one minor version at a time, and some upgrades must start from a re
 `running` always maps each node to the version that it runs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from ...desired.etcd import versions

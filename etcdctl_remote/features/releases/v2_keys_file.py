@@ -1,7 +1,5 @@
 """The file that keeps the removed keys of the v2 API. It lies beside the backups, and is encrypted like them."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """Find out how a cluster uses the v2 API, and refuse while clients still write through it."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections import Counter

@@ -1,7 +1,5 @@
 """Conditions on versions: the cluster version that the members agreed on, and their storage version. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 
 from ...observed.diagnosis.mixed_versions import line_of

@@ -1,7 +1,5 @@
 """The running, configured and newest etcd versions, and the advisories that affect the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

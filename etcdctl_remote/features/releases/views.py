@@ -1,7 +1,5 @@
 """`versions`: its text and its document. `report` rests on our built-in list of releases; `site` on the download site."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ...console.terminal.tables import Cell, Table

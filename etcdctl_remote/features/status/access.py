@@ -1,7 +1,5 @@
 """What `status` says about access that should be closed: auth that is off, and passwords and keys that still work."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime
 

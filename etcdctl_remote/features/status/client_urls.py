@@ -1,7 +1,5 @@
 """Quick tests for `status` and `health`: does each advertised URL work, and has each host kept its address?"""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from ...engine.session.session import Session

@@ -3,8 +3,6 @@
 A cause's `node` is where to fix it; its `victims` are unhealthy because of it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 from datetime import UTC, datetime

@@ -3,8 +3,6 @@
 A cluster that looks healthy gets one connection to each client URL. The full test is loaded and run only if something fails.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """What `status` and `health` add if the members may not have the best copy of the data, or have different data."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """What `status` advises besides finishing a restore, a recovery or an undo. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """etcdctl on a node, with the right endpoints and certificates; its exit code is passed on."""
 
-from __future__ import annotations
-
 import itertools
 import shlex
 from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -4,8 +4,6 @@ A database records the last log entry that it contains, and etcd skips all entri
 So if the log was cut, or the database was copied from elsewhere, new writes are skipped while reads still work.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 

@@ -4,8 +4,6 @@ Two followers that cannot reach each other are not a quorum without the leader. 
 failure, although all three members are healthy.
 """
 
-from __future__ import annotations
-
 from itertools import combinations
 from math import comb
 

@@ -1,7 +1,5 @@
 """Ask each member, on its own node, for a linearizable read and a test write. No key changes."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 from contextlib import closing

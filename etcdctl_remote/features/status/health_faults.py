@@ -1,7 +1,5 @@
 """What `health` learns by observing the hosts, where the answers of etcdctl do not prove that all is well."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """What a member's journal says of elections, restarts, slow work and rejected clients. A script on the host greps it."""
 
-from __future__ import annotations
-
 import enum
 import math
 import re

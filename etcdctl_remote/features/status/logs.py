@@ -1,7 +1,5 @@
 """The units' journals of all nodes, as streams of entries. Only observes."""
 
-from __future__ import annotations
-
 import json
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping

@@ -3,8 +3,6 @@
 Only a trial start shows whether an edited unit works. It disturbs no member, and leaves nothing on the host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path

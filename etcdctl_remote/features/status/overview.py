@@ -1,7 +1,5 @@
 """Find the inventories in a folder, and sum up each cluster's status and backups, for a table of all. Only observes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """What `status` says of a cluster that we have installed: its hosts, our store and our unfinished tasks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 These are only warnings, because the cluster itself is well: they change no state, and stay out of `advice`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

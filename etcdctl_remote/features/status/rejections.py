@@ -1,7 +1,5 @@
 """The clients that a member turns away, by its log. Only observes."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping

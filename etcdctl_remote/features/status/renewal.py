@@ -1,7 +1,5 @@
 """What `status` says about the age of certificates. `pki/reasons.py` decides what is due, as for `rotate-certs`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace

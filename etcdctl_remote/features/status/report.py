@@ -1,7 +1,5 @@
 """What `status` reports, computed from one observation. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Literal

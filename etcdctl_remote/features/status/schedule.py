@@ -1,7 +1,5 @@
 """What `status` says about the backups that the nodes take."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """Choose which findings `status` shows. No rule asks what another has found: each only names its consequences. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ People and our own tasks stop etcd too. So a stop through systemd, kubelet or a 
 last task on that host, and only if it repeats (a *loop*). A signal straight to a unit's process is never from our tasks.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

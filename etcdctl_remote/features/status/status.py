@@ -1,7 +1,5 @@
 """The cluster's state as one table, once it has settled. Only observes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """The rules of `status` that need only one observation of the members. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Find the members that something (such as kubelet) keeps stopping, though no task or boot did. Only observes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import replace

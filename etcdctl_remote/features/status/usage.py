@@ -3,8 +3,6 @@
 SQLite groups the revisions by key in a temporary file, so memory does not grow with the number of keys.
 """
 
-from __future__ import annotations
-
 import heapq
 import sqlite3
 from collections.abc import Iterable, Iterator

@@ -4,8 +4,6 @@ The test write is a request for the list of alarms. It goes through the log like
 key, and works under an alarm. It costs a log entry and a sync, so the gate's observations do not send it.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from concurrent.futures import wait

@@ -3,8 +3,6 @@
 A `Generation` is one state of the store. A host keeps its certificates in a directory that is named by a hash of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace

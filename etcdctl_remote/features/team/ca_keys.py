@@ -1,7 +1,5 @@
 """Check that the CA keys are shared, and that no colleague (*recipient*) who has left `pki.shared` has one in use."""
 
-from __future__ import annotations
-
 from ...engine.session.exposed_cas import removed_recipient_has_access, trusted_cas, trusts_exposed_ca
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy

@@ -3,8 +3,6 @@
 It judges what the task has observed anyway, so it asks no host.
 """
 
-from __future__ import annotations
-
 from ...engine.change import Part
 from ...engine.session.histories import CODE, FETCH, find_doubt, find_expulsion, several_answer
 from ...engine.session.session import Session

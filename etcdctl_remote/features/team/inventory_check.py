@@ -10,8 +10,6 @@ Only the journal excuses a change of access, or bringing back what was replaced.
 looks exactly like an old copy, and is told so.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Say why an operator's folder is too outdated to end a restore or recovery (auth, clients), and how to update it."""
 
-from __future__ import annotations
-
 from ...desired.inventory.abilities import has_store
 from ...engine.rollout import lost_certificates
 from ...engine.session.histories import FETCH

@@ -4,8 +4,6 @@ Such a key gets the CA keys, and one line in git adds it. So each is a step that
 out. The `Recorder` shares the store before the first step of any confirmed plan, so also before the task's own steps.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from ...desired.inventory.summary import recipient_key

@@ -8,8 +8,6 @@ write it is only a warning, because a full disk must not hold up its own repair.
 if the task reaches it: work that has failed is as unfinished as work that was killed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import replace

@@ -13,8 +13,6 @@ Only the shared location has secrets, and only the hosts have checksums, so neit
 list of issued certificates is merged, because a revocation needs all of it.
 """
 
-from __future__ import annotations
-
 import hashlib
 import secrets
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The step that gives a further key the shared certificate store. It touches no member."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 

@@ -8,8 +8,6 @@ Dangers, and what is done about them:
   vote that the store is outdated.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 

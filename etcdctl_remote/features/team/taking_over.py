@@ -3,8 +3,6 @@
 Any other work stays there, until `unfinished/recorded.py` sees that nothing of it is left.
 """
 
-from __future__ import annotations
-
 from ...engine.rollout.pending_change import PendingChange, Task
 from ...engine.session.task_policy import TaskPolicy
 from ...values.ending import Ending

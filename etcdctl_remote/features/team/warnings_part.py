@@ -1,7 +1,5 @@
 """The part of a change that warns if its plan would revert another folder's changes, or a newer store."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from ...engine.change import ChangeRun, Part

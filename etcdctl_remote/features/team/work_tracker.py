@@ -1,7 +1,5 @@
 """Keep the log of unfinished work during one run: add the run when it begins, and remove it when it ends. Pure."""
 
-from __future__ import annotations
-
 from ...engine.session.records import Records
 from ...engine.session.task_policy import TaskPolicy
 from ...observed.host.change_record import MAX_UNFINISHED, MAX_WORK_NUMBER, Author, Work, WorkLog

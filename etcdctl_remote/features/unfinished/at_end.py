@@ -3,8 +3,6 @@
 The full search asks every host. So it runs only after a failed change, or a *trace*: a cheap sign, such as a learner.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 

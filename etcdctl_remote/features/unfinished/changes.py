@@ -3,8 +3,6 @@
 None of them may block the way back from a disaster: `start`, `restore` and `recover` run during all of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 

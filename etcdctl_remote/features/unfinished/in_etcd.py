@@ -1,7 +1,5 @@
 """The traces of an unfinished change that only etcd has: a pause of Patroni, a learner, a client with two users."""
 
-from __future__ import annotations
-
 from ...desired.layout import PAUSE_RECORD
 from ...engine.session.session import Session, ask_first_member
 from ...etcd.api.gateway import MemberApi, to_base64

@@ -1,7 +1,5 @@
 """Report an unfinished CA replacement. The certificate store records it, so no host has to be asked."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 

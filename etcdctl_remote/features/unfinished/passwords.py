@@ -1,7 +1,5 @@
 """Find unfinished changes of the clients' passwords. Such a change adds a second etcd user, and deletes the first last."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 

@@ -4,8 +4,6 @@ The record says what was asked for, and the observation says how much of it is l
 dropped, and the next change then records its end. What cannot be observed counts as left.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """A run that holds the lock is still going on, so what it has not done yet is not unfinished."""
 
-from __future__ import annotations
-
 from ...engine.session.session import Session
 from ...values.finding import Finding, Layer, anywhere
 from ...values.fix import by_hand

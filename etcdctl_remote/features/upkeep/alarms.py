@@ -1,7 +1,5 @@
 """Every active alarm, by member, with what to do. Only observes."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ...engine.rollout.stability import SHORT_SETTLE, observe_stable

@@ -1,7 +1,5 @@
 """A host's present boot: its id, and whether a reboot is needed and safe."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ... import scripts

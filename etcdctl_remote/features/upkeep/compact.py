@@ -8,8 +8,6 @@ Dangers, and what is done about them:
 - The file does not shrink: `defrag` frees the space.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta

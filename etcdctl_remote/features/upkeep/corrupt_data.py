@@ -5,8 +5,6 @@ to a removed member. If it names no member (always before 3.6), we raise another
 the gate (the safety check) knows which member is bad, and allows its replacement.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from ...engine.confirmation import confirm_and_execute

@@ -4,8 +4,6 @@ etcd defragments by copying. If it is killed meanwhile or the disk fills up, it 
 remove that file at their next start; 3.7 never does (seen with 3.7.1).
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ... import scripts

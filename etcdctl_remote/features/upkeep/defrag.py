@@ -11,8 +11,6 @@ Deleted and compacted keys leave free pages; the file never shrinks by itself. D
 - An interrupted run: etcd finishes its copy. The next run checks each member again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 

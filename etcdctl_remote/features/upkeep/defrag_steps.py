@@ -4,8 +4,6 @@ A *turn* is the stages for one member. The plan shows all turns, but each is pla
 leader and the time that the earlier turns took. A *copy* is the new database file that etcd writes beside the old one.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -5,8 +5,6 @@ and how small the keys are. So the estimate is cautious until a defragmentation 
 The journal keeps those measurements.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 

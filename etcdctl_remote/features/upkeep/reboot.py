@@ -11,8 +11,6 @@ Dangers, and what is done about them:
 Nothing is remembered: after an interrupted run, the next one reboots every host again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace

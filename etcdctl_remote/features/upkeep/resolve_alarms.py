@@ -12,8 +12,6 @@ Dangers, and what is done about them:
 - An interrupted run: the next one does what is left.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 from functools import partial, reduce

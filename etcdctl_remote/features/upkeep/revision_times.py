@@ -4,8 +4,6 @@ Such a record is a *mark*. A backup's manifest gives one, and so does the journa
 decide which history `compact` discards. So once a signing key exists, a backup of unproven origin does not count.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """`alarms`: its table and its document."""
 
-from __future__ import annotations
-
 from ...console.terminal.tables import Cell, Table
 from .alarms import Alarms
 

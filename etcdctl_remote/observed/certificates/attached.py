@@ -1,7 +1,5 @@
 """Judge the certificates of an attached cluster: whether they can be read, their dates, addresses and CAs. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 One such certificate makes many handshakes fail, so `status` and `check` report that certificate instead of each failure.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from ...desired.inventory.model import ClusterSpec

@@ -1,7 +1,5 @@
 """Check a certificate's dates, issuer, names and usages. `survey.generation` is the certificate store, if any. Pure."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator
 from datetime import timedelta

@@ -3,8 +3,6 @@
 A private key never leaves the host; only its digest, owner and mode do.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Iterator, Mapping

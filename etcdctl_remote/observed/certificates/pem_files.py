@@ -3,8 +3,6 @@
 Our libraries are stricter than Go, so etcd may accept a file that they cannot parse. It counts as unknown, not as broken.
 """
 
-from __future__ import annotations
-
 import base64
 import re
 import ssl

@@ -1,7 +1,5 @@
 """Verdicts on certificates: one row for each, at each place where it is stored or served."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta

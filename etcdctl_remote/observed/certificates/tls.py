@@ -1,7 +1,5 @@
 """TLS contexts with which this computer makes, through SSH tunnels, the handshakes that etcd or etcdctl would make."""
 
-from __future__ import annotations
-
 import functools
 import os
 import secrets

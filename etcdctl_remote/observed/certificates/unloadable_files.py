@@ -1,7 +1,5 @@
 """Find certificate files on a host that exist, but that etcd could not load at its next start. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 

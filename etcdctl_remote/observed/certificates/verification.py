@@ -1,7 +1,5 @@
 """Verify a certificate by the rules of Go, which etcd and its clients follow. Pure."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections import Counter
 from collections.abc import Iterable, Sequence

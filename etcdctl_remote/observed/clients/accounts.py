@@ -1,7 +1,5 @@
 """etcd's users and roles, and whether its auth is on."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field

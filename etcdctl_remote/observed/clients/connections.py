@@ -1,7 +1,5 @@
 """Which addresses are connected to a member's client port. etcd does not tell, so the kernel's tables are read."""
 
-from __future__ import annotations
-
 import ipaddress
 import socket
 from collections.abc import Iterable, Mapping

@@ -1,7 +1,5 @@
 """Find the last member on the old client port, while a change of `ports.client` is half done. Pure."""
 
-from __future__ import annotations
-
 from ...desired.inventory.model import ClusterSpec
 from ..host.change_record import Record
 from ..member.ports import ports_of

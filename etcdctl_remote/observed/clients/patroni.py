@@ -3,8 +3,6 @@
 Source: patroni/dcs/__init__.py, 3.0 to 4.1.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ last one. That downloads only their names, and its result is as fresh as that of
 other keys with old revisions, but also a new cluster id, which begins a new search.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ...etcd.api.gateway import MemberApi

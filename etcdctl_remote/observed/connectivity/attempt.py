@@ -4,8 +4,6 @@ Every test of a connection is made here: before a first deploy, before a restart
 and for `status`. Each caller decides what a `Reply` means.
 """
 
-from __future__ import annotations
-
 import http.client
 import ssl
 import zlib

@@ -3,8 +3,6 @@
 This is for when SSH forwarding is forbidden, gives no reason for a failure, or is too slow.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import replace

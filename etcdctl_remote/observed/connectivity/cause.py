@@ -1,7 +1,5 @@
 """What the rules on connections share. Their findings name the node on which something has to change."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from ...values.finding import Finding, Trait

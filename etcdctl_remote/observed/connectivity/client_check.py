@@ -3,8 +3,6 @@
 It runs no command on a host, except to resolve a name that the inventory lacks. If a URL fails, `gather.py` tests in full.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import UTC, datetime
 

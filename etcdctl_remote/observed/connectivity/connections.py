@@ -1,7 +1,5 @@
 """The connections that etcd will make, and the result of testing each."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Find the settings in which one member differs from all the others. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 

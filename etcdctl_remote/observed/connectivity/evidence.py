@@ -1,7 +1,5 @@
 """What a test of the members' connections has seen. The rules that find the causes read nothing else. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 

@@ -4,8 +4,6 @@ Either end can block a connection, for incoming or outgoing packets, so all four
 A host's rules decide which commands are shown, but their text is never copied into a command.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Blame a firewall for the connections that do not reach a listener, and say how to open it. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 Connections go only to the inventory's hosts. The keys of an attached member are read into memory, to connect as it does.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import ExitStack, suppress

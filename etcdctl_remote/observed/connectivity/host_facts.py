@@ -1,7 +1,5 @@
 """Read the addresses, listeners, limits and file states of a member's host. Only reads."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Rules about a member whose data belongs to another cluster than its settings describe. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Rules about a stored member list with absent voters. etcd changes that list only with a quorum. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 Two members are *linked* if both are healthy, and neither reports that it lacks a connection to the other.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """How a host would reach a URL: its name resolution, its routes, and etcd's proxy variables. Only reads."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress

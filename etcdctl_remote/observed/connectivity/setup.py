@@ -1,7 +1,5 @@
 """One member's etcd flags and URLs, in one form for managed and attached clusters. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum

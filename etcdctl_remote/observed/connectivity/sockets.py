@@ -1,7 +1,5 @@
 """Read the kernel's TCP tables, and compare a peer's source address with its certificate. Pure."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Collection, Iterable

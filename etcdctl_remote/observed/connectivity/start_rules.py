@@ -4,8 +4,6 @@ etcd logs what it rejects. So, unless a cause is seen directly, the settings tha
 A value proves nothing: an error about memory or sockets quotes the data directory or an address too.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Rules about the certificate files that a member's settings name: etcd must be able to load them. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ...values.basis import Basis

@@ -4,8 +4,6 @@ Most rules read only the files, so they also apply to a stopped member. `rejecti
 are *proven* if they are connected to each other and have started with their present files. Then only dates are checked.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime

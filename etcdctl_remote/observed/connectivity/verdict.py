@@ -8,8 +8,6 @@
 6. A client on another host can connect to each advertised URL: the same rules as for a peer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 

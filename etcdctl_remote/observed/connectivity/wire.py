@@ -4,8 +4,6 @@ Files on disk say what will be served; only a connection says what is served now
 at first and judged afterwards, so that an expired or wrong one can be named.
 """
 
-from __future__ import annotations
-
 import http.client
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Merge the causes that a test of the connections has found, and say what it has tested. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 

@@ -10,8 +10,6 @@ All tasks use this one ranking. A task that looked only at members, or only at b
 would save.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta

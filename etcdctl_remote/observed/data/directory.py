@@ -5,8 +5,6 @@ database, then the head of its log, then records. So an interrupted first start 
 that lost its log. Only the second has a *marker*, the file that is written on a host once its member has started.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

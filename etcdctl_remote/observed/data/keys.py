@@ -1,7 +1,5 @@
 """Read keys from a member, page by page."""
 
-from __future__ import annotations
-
 from base64 import b64decode, b64encode
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass

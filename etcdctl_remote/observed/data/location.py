@@ -4,8 +4,6 @@ An edited unit or a drop-in may name a directory that this member never used. Th
 must not be reported as lost. So the host also reports the directories in the inventory and in the unit's check for data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """How full a member's database is. etcd's quota counts the whole file, including its free pages."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

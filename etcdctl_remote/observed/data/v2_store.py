@@ -1,7 +1,5 @@
 """Read the keys of etcd's v2 API: from a member's files, or through that API."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing

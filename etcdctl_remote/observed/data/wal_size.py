@@ -1,7 +1,5 @@
 """How much disk a member's write-ahead log takes. It is no part of the database, so no answer of etcd shows it."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

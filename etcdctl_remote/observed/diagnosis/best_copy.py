@@ -5,8 +5,6 @@ whose disks were rolled back, can elect a stale leader, which overwrites the new
 cluster that is down. It downloads the databases only if the hosts or the logs show a loss.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import reduce

@@ -4,8 +4,6 @@ A member's id is in its data. So the copy answers as the original, and writes it
 member list. If they were believed, these answers would make every task mistake one member for the other.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec

@@ -4,8 +4,6 @@ A *marker* is a file outside the data that shows that a member has started on it
 once had a leader. `state.denied`: etcd's auth refuses us, so a quorum may exist that we cannot see.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from urllib.parse import urlsplit
 

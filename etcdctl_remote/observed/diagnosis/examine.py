@@ -1,7 +1,5 @@
 """Examine a host whose member is unhealthy: read its journal and, without a quorum, its own member list."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace

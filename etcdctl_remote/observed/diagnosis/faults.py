@@ -1,7 +1,5 @@
 """What is wrong with each member, and which task fixes it. `status` and `members` both show it. Pure."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace

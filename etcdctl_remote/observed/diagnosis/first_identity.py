@@ -6,8 +6,6 @@ The advice never claims that the data has no keys, because etcd counts only thos
 `features/reinstall/contents.py` can prove that.
 """
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Read a unit's journal into lines, tell etcd's from systemd's, and group them by start. Pure."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Limits of a unit that leave etcd too little memory, or too few files or threads. Pure."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator, Mapping

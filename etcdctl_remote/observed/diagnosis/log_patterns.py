@@ -4,8 +4,6 @@ Data only. Every pattern was taken from real output of etcd 3.4 to 3.7 and syste
 The first cause that matches is shown, so the more specific causes come first.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """Read from a unit's journal why etcd failed: the decisive lines, and what they mean. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace

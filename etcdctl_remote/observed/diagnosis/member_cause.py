@@ -4,8 +4,6 @@
 `Observer.examine`, which adds the journals to the observation.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from ...desired.inventory.abilities import allows, is_managed

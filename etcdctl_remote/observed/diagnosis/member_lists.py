@@ -8,8 +8,6 @@ The v2 store lacks them too, so their removal crashes every member, at each star
 An observation keeps zombies apart from the members, in `HostState.zombies`. Only a rebuild writes both lists anew.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 

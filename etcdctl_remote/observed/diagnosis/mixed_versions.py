@@ -1,7 +1,5 @@
 """Members on several versions, and a downgrade in progress. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 from ...desired.inventory.model import Version

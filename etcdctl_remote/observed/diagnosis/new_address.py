@@ -1,7 +1,5 @@
 """Advise what to do when the host of a member that we manage has a new address. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec

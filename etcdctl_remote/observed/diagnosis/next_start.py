@@ -1,7 +1,5 @@
 """What the next start of an installed etcd would find, as `scripts/lib/next_start.sh` prints it. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Find the inventory's cluster among several, and advise on hosts with another cluster's or member's data. Pure."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from ...desired.layout import Layout

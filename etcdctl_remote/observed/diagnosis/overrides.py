@@ -7,8 +7,6 @@ The command line and the environment are judged twice: as systemd has loaded the
 alone would miss what a reboot loads, and reloading systemd would activate the wrong setting.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 An attached cluster is one that another tool has installed. Fewer tasks run on it, and its wording names only those.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum, unique
 from functools import reduce

@@ -6,8 +6,6 @@ our restore of an attached cluster, the old and the new ID both count as the clu
 A *side* is one part of a split cluster. A split is recorded in `no_answer`, and described in `endpoint_error`.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import combinations, permutations
 

@@ -5,8 +5,6 @@ member that has one. Tasks still try to start it, except with `overrides`: setti
 Lost data is handled in `data_loss.py`, because its fix depends on the other members.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from dataclasses import replace

@@ -3,8 +3,6 @@
 A restart uses what systemd has loaded. After a reload or a reboot, the files on disk count instead.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -4,8 +4,6 @@ After an edit of `--data-dir`, the inventory's directory often keeps an older st
 start the member with that state, so no fix here leaves that state in place.
 """
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec

@@ -1,7 +1,5 @@
 """Where systemd and the etcd that runs disagree. Such a member may well answer, so its answers show none of this. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ...values.basis import Basis

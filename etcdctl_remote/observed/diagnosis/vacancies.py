@@ -1,7 +1,5 @@
 """Pair a member whose host is gone with a new node that can replace it. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ A host that has just booted may go down again, and one with a pending shutdown w
 services at any time.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace

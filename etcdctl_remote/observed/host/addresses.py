@@ -4,8 +4,6 @@ An address that the host lacks is no fault by itself: behind NAT or a load balan
 Names, the loopback and 0.0.0.0 are never judged.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress

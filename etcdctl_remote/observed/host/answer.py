@@ -3,8 +3,6 @@
 The output is untrusted, so it is checked here. `answer` is always that output as a map from a section's name to its lines.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence

@@ -3,8 +3,6 @@
 The same file has the `WorkLog`, which is no part of the `Record`: hosts do not vote on it, and no backup has it.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field, replace

@@ -1,7 +1,5 @@
 """How full the disk with a member's data is, and whether it is mounted. Pure."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """The files of one host, and the file systems that hold them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

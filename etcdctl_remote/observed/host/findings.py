@@ -1,7 +1,5 @@
 """What the preflight found: one line for each node and check."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import StrEnum

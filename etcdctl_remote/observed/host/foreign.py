@@ -6,8 +6,6 @@ recognised by a unit or static pod whose data directory holds a member. Data tha
 that Debian's package leaves, can stay beside ours. We only look on hosts that have no etcd of ours.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass

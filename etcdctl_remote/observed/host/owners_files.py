@@ -1,7 +1,5 @@
 """Read files with the rights of etcd's user. etcd's settings choose the paths, so reading as root would be unsafe."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass

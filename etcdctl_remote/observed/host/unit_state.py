@@ -1,7 +1,5 @@
 """etcd.service on one host: its process, and what the installed unit and its drop-ins say."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The active alarms of a cluster: which member raised each, and what to do about it. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 

@@ -6,8 +6,6 @@ request, because on a slow host `etcdctl` would miss its time limit of one secon
 the answer is unusual, there is no result and the caller falls back to `etcdctl`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import ssl

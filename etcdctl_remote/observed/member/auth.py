@@ -3,8 +3,6 @@
 etcd uses the common name of a client certificate as the user name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 

@@ -6,8 +6,6 @@ of other hosts, so anything that is not a valid name or address is dropped.
 Shapes: etcd `etcdctl/ctlv3/command/printer_json.go`, 3.4 to 3.7.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

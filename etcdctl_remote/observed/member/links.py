@@ -11,8 +11,6 @@ The gate, our safety check before a member is disturbed, relies on `etcd_network
 Where sshd forbids forwarding, or a host gives no clear answer, the metrics are believed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 from itertools import permutations

@@ -1,7 +1,5 @@
 """Read one message of etcd's log. Pure."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

@@ -6,8 +6,6 @@ A value stays only if it belongs to a setting of etcd that holds no secret.
 The log is filtered where it enters, so that no screen, JSON or journal can repeat a secret.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from contextlib import suppress

@@ -4,8 +4,6 @@ A member is matched by the id that its host reports or has in its marker file, o
 address never counts, and the name counts only as a last resort.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from urllib.parse import urlsplit

@@ -1,7 +1,5 @@
 """What a member answers: the member list, its status, and the handshakes on its ports."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 import ssl

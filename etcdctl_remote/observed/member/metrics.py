@@ -1,7 +1,5 @@
 """Read a member's answer to /metrics. Pure."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections import defaultdict

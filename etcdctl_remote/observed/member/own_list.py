@@ -1,7 +1,5 @@
 """Ask a member for the member list in its own data. The peer port answers from memory, even before the member is ready."""
 
-from __future__ import annotations
-
 from ...pki.authority import Credential
 from ...remote.host import Host
 from ..connectivity.attempt import TimeLimits, connect

@@ -1,7 +1,5 @@
 """Where a member listens now. A new address or port takes effect only when it restarts. Pure."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from urllib.parse import urlsplit

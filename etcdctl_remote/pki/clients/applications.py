@@ -1,7 +1,5 @@
 """The content of certificates for applications: programs that use the cluster but are not part of it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass

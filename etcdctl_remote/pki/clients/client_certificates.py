@@ -1,7 +1,5 @@
 """The certificates of the inventory's clients. Like those from `certs.issue`, they are kept in the register (`issued`)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from datetime import datetime

@@ -6,8 +6,6 @@ Each record is written once and never changed. Nothing here is secret. Only an a
 whether the files got from that folder to the application.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

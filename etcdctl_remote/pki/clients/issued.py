@@ -5,8 +5,6 @@
 An entry is written once and never changed. So revocations are kept elsewhere: in the store's current `Generation`.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The etcd users and passwords of the clients: one file in the certificate store, encrypted if the CA keys are."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 

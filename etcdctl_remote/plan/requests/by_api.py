@@ -4,8 +4,6 @@ An upload of etcdctl would leave a file, and root must not run a container's pro
 The API bypasses the guards of commands on a host, so `_connect_to_change` applies them before each change.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress

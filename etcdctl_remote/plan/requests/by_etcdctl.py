@@ -1,7 +1,5 @@
 """Make requests with the etcdctl that we installed on a member's host. `interface` describes them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager

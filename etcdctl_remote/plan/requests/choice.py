@@ -1,7 +1,5 @@
 """Choose how requests reach a member: by etcdctl or through etcd's API."""
 
-from __future__ import annotations
-
 from ...observed.host.unit_state import Client
 from ...remote.host import Host
 from .by_etcdctl import ByEtcdctl

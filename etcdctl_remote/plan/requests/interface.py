@@ -1,7 +1,5 @@
 """The requests to a member that `by_etcdctl` and `by_api` both implement."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """Steps that move a member's data aside and back, or delete it. Other programs' files stay where they are."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Literal
 

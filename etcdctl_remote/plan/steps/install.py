@@ -1,7 +1,5 @@
 """Steps that put a release of etcd on a host, into a directory of its own."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The step that writes keys. It disturbs no member, and deletes nothing."""
 
-from __future__ import annotations
-
 import enum
 import time
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """The step that transfers leadership."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ...errors import CommandFailed

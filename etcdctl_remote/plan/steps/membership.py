@@ -3,8 +3,6 @@
 A request that fails may have taken effect all the same, so most steps look at the list again before they raise.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ systemd starts a copy of the unit, so it works out the user, the flags and the v
 its own network, cannot open the member's data, and keeps its own data in memory.
 """
 
-from __future__ import annotations
-
 import json
 import secrets
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Steps that configure, start, stop and remove etcd on a host. Each is idempotent and takes one or two round trips."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass, field

@@ -10,8 +10,6 @@ A log on its own disk has the same three names there, with `wal` for `member`. O
 is ever deleted.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

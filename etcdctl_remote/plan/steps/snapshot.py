@@ -8,8 +8,6 @@ A linearizable read on the same member comes first. So the snapshot has every wr
 whichever member it comes from.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

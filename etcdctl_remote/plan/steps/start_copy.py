@@ -5,8 +5,6 @@ We cannot foresee such a failure, so we copy before every start. The copy is a t
 the parent of the data directory may be outside the volume, or belong to another user.
 """
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import dataclass
 

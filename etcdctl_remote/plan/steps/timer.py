@@ -1,7 +1,5 @@
 """Remove the timer of scheduled backups from a host, which also belongs to every uninstallation."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ... import scripts

@@ -4,8 +4,6 @@ It forms a cluster of its own, on free ports and in memory, and tests TLS handsh
 remains of it, even after an interruption: its directory and its processes go away with its unit.
 """
 
-from __future__ import annotations
-
 import json
 import secrets
 from collections.abc import Iterable

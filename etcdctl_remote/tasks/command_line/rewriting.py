@@ -1,7 +1,5 @@
 """Accept the forms that people type, by rewriting them into those that Invoke parses."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 

@@ -1,7 +1,5 @@
 """Explain a command line that Invoke cannot parse, and suggest what was meant."""
 
-from __future__ import annotations
-
 import re
 
 from invoke.exceptions import ParseError

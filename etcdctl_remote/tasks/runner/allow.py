@@ -1,7 +1,5 @@
 """The flag `--allow`, with which a script accepts the dangers that come from circumstances."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ...errors import UsageError

@@ -5,8 +5,6 @@ where it is used. The *store* is this computer's folder of certificates. The *re
 change, by any operator, and so show whether the store is outdated.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, nullcontext
 from dataclasses import replace

@@ -3,8 +3,6 @@
 Invoke's `-d` turns on every logger. But paramiko's lines are noise, and those of HTTP/2 (hpack) contain etcd's auth tokens.
 """
 
-from __future__ import annotations
-
 import atexit
 import logging
 import platform

@@ -1,7 +1,5 @@
 """Load modules while the logins wait for the network, instead of before them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache
 

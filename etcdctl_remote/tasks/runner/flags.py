@@ -7,8 +7,6 @@ No flag takes an empty value. A script gives one when its variable is unset, and
 another inventory, all nodes, or all keys.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 import sys

@@ -1,7 +1,5 @@
 """Which inventory a task works with: the flag, the environment, or inventory.yaml here."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import stat

@@ -1,7 +1,5 @@
 """Remind the operator, after any task, of changes that earlier runs left unfinished, such as a CA replacement."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar

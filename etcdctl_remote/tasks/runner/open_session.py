@@ -1,7 +1,5 @@
 """Build the `Session` of a task: load the inventory, open the journal (the local record of runs), and connect."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from dataclasses import replace

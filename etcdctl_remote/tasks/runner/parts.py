@@ -3,8 +3,6 @@
 A *rebuild* replaces all members' data, as a restore does. If one is unfinished, a task with `ends_rebuild` finishes it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 

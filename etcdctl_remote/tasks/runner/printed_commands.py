@@ -1,7 +1,5 @@
 """Add the running task's inventory to the commands that it prints: `deploy` becomes `deploy -i prod.yaml`."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager

@@ -4,8 +4,6 @@ The *canary* is the test writes and reads that measure what applications see dur
 no steps. Heavy modules are imported inside the functions, so that `--help` stays fast.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Ctrl-C, SIGTERM and SIGHUP: all end a task in the same way, wherever they arrive."""
 
-from __future__ import annotations
-
 import signal
 import sys
 import threading

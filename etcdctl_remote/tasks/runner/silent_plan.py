@@ -1,7 +1,5 @@
 """Ask what `plan` would say, without showing it. Only observes."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from ...engine.session.consent import Consent

@@ -1,7 +1,5 @@
 """A task that ends another task's rebuild (a restore, a recovery or an undo) also updates clients and schedule."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from ...engine.rollout.restore_state import RestoreNote

@@ -1,7 +1,5 @@
 """A parsed command line as plain data: each task with the flags that were typed for it."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace

@@ -6,8 +6,6 @@ misreading and corrects the line, and the next rule judges the corrected line. A
 A doubtful line is never corrected silently: the correction is a guess. `question.py` asks a person, and refuses a script.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from itertools import dropwhile, pairwise

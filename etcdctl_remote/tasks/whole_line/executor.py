@@ -1,7 +1,5 @@
 """Check a whole command line before its first task runs: `restart -y help`, for example, would really restart."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Explain a command line that may be a mistake, such as `restart -y help`. A person is asked; a script is refused."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Shell scripts that disturb, vary and reset lab nodes. They run without SSH."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 

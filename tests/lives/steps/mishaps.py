@@ -3,8 +3,6 @@
 `registry.step` explains `needs` and `gives`, in which `!` means "not".
 """
 
-from __future__ import annotations
-
 import shutil
 
 from etcdctl_remote.features.lab.hosts import execute

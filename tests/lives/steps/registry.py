@@ -1,7 +1,5 @@
 """What a step is, and how one is registered."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Steps in which the operator runs a task. `registry.step` explains `needs` and `gives`, in which `!` means "not"."""
 
-from __future__ import annotations
-
 import time
 
 from etcdctl_remote.features.lab.hosts import execute

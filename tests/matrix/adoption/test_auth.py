@@ -4,8 +4,6 @@
 `installed_cluster` sets up etcd as another tool would, and writes the key `precious` with the value `kept`.
 """
 
-from __future__ import annotations
-
 import base64
 from dataclasses import replace
 

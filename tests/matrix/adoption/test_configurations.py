@@ -7,8 +7,6 @@
 that name a link to the directory itself, and both units use one log.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

@@ -4,8 +4,6 @@
 to "on" (https only). A *plain* client uses http.
 """
 
-from __future__ import annotations
-
 import socket
 import time
 from dataclasses import replace

@@ -4,8 +4,6 @@
 `adopting.managers` says whose unit runs etcd on each node: "ours", or "theirs" for that of the old installation.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab import releases

@@ -1,7 +1,5 @@
 """Where sudo records the output of commands, `adopt` prints no key, also none that lies in a certificate's file."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

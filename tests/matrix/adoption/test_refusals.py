@@ -3,8 +3,6 @@
 An *obstacle* is anything that stops an adoption. Kubespray has installed the cluster, with settings in /etc/etcd.env.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 

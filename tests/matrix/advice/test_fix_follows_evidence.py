@@ -3,8 +3,6 @@
 Each test goes through several mistakes on one cluster, and mends each before the next.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

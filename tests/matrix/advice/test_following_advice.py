@@ -4,8 +4,6 @@ Each situation has happened to a real operator. `follow` runs `status`, then the
 It fails unless that makes the cluster healthy. `saved_cluster.restore` gives the lab a running cluster.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 

@@ -3,8 +3,6 @@
 `saved_cluster.restore` gives the lab a running cluster. `advice_codes` has a code for each piece of advice in `status`.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

@@ -4,8 +4,6 @@ A *closed* directory is one that only root may enter.
 `follow_advice.follow` runs `status` and each advised command until the cluster is healthy, and returns those commands.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

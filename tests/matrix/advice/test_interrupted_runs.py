@@ -4,8 +4,6 @@
 `follow_advice.follow` runs `status` and each advised command until the cluster is healthy, and returns those commands.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

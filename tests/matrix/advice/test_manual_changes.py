@@ -4,8 +4,6 @@ A *situation* is a function that makes one such change. Its advice leaves the cl
 `follow_advice.follow` runs `status` and each advised command until the cluster is healthy, and returns those commands.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Mapping

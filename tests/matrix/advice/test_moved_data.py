@@ -4,8 +4,6 @@ The data moves from `DATA` to `SSD`, and `DATA` becomes a symbolic link to it.
 `follow_advice.follow` runs `status` and each advised command until the cluster is healthy, and returns those commands.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -3,8 +3,6 @@
 `follow_advice.follow` runs `status` and each advised command until the cluster is healthy, and returns those commands.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from pathlib import Path

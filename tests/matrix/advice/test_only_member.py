@@ -1,7 +1,5 @@
 """The only member loses its data: there is no other member to copy it from."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

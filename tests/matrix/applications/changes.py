@@ -1,7 +1,5 @@
 """Changes to each setting and each file of an application. Only a real start shows which of them break it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from cryptography.hazmat.primitives import serialization

@@ -1,7 +1,5 @@
 """A hand-made cluster, with Patroni and kube-apiserver on a fourth host."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.nodes import Shape

@@ -1,7 +1,5 @@
 """A real Patroni and a real API server, each with a unit. Starting them shows whether their settings work."""
 
-from __future__ import annotations
-
 import secrets
 import time
 from dataclasses import dataclass, field, replace

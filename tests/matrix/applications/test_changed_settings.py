@@ -8,8 +8,6 @@ A *change* alters the settings or files of an application that works. Starting t
 breaks it. If so, a finding of `check --from` must *name* the changed setting or file. If not, the check must pass.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import re

@@ -4,8 +4,6 @@ n1 is the only member. n2 runs a real Patroni and a Kubernetes API server, which
 `deploy` *delivers* their certificates and settings, and `check --from apps` tests the applications on their host.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -5,8 +5,6 @@ applications. An application's `start` returns whether it works. `check_from` ru
 `plant` leaves a program running on it.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

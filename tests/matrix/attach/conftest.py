@@ -1,7 +1,5 @@
 """Three of kubeadm's members under real kubelets, with an API server on the first host."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.cluster import adopting, kubelet

@@ -5,8 +5,6 @@ The backup has the key `precious` as `kept`, and the cluster as `later`.
 An *attached* cluster is one that another tool still manages. `attached.run` runs a task, and asserts its exit code.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

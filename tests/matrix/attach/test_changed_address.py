@@ -3,8 +3,6 @@
 A test installs the member at the extra address, and then removes that address. The *new* address is the node's usual one.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import contextmanager
 from dataclasses import replace

@@ -3,8 +3,6 @@
 An *attached* cluster is one that another tool still manages. `attached.run` runs a task, and asserts its exit code.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

@@ -5,8 +5,6 @@ An *attached* cluster is one that another tool still manages. `attached.run` run
 `remove_local_files` deletes the inventory, so that the member can be attached anew.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -4,8 +4,6 @@ etcd takes its cluster and member IDs, its *identity*, from its data. So a host 
 *outsider*: it never joins the configured cluster. It does once it starts without that data.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import contextmanager
 from dataclasses import replace

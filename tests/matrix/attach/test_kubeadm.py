@@ -4,8 +4,6 @@ The tests share the attached cluster `k8s`, and the last one removes a member. `
 `kubelet.edit_etcd` changes a member's manifest with sed, upon which the kubelet restarts it.
 """
 
-from __future__ import annotations
-
 import json
 
 import pytest

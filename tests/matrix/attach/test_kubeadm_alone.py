@@ -3,8 +3,6 @@
 The tests share one attached cluster. `run` runs a task, and asserts its exit code.
 """
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -4,8 +4,6 @@ A quadlet is a file from which systemd generates a container's unit. The key `pr
 `kill_after` runs a task, and kills it once all hosts have done the step with the given title.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

@@ -5,8 +5,6 @@ settings, which no task may change on an attached cluster. `kill_after` runs a t
 the step with the given title.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

@@ -4,8 +4,6 @@
 `kill_after` runs a task, and kills it once all hosts have done the step with the given title.
 """
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 from dataclasses import replace
 

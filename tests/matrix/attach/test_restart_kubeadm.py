@@ -4,8 +4,6 @@ The fixture `k8s` is an attached cluster of three under real kubelets. Such a me
 of the kubelet's folder. `kill_after` runs a task, and kills it once all hosts have done the step with the given title.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

@@ -5,8 +5,6 @@ output calls this "check that etcd accepts", and says "not tried" if it was skip
 change.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import contextmanager
 

@@ -4,8 +4,6 @@ A restore swaps a host's data with two renames: the old `member` goes into `move
 `etcdctl-remote.restored`. `kill_after` runs a task, and kills it once all hosts have done the step with the given title.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

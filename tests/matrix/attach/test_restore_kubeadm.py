@@ -4,8 +4,6 @@ The fixture `k8s` is one attached cluster of three, which all tests share. `kill
 hosts have done the step with the given title.
 """
 
-from __future__ import annotations
-
 import json
 
 import pytest

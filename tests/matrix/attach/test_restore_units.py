@@ -5,8 +5,6 @@
 with the given title. The files `*Z.db` are backups, named by their time.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

@@ -4,8 +4,6 @@ Each test splits a cluster in this way. `status` must show the split, `recover` 
 commands that it prints must bring back the keys of the other two.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 

@@ -3,8 +3,6 @@
 A `Relay` forwards a port of 127.0.0.1 to a node's SSH port. `ops` is the lab's SSH user.
 """
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 
 import pytest

@@ -3,8 +3,6 @@
 That takes a race inside etcd, so the program here is made to read every link as down. All connections are real.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 

@@ -1,7 +1,5 @@
 """Where sudo records the output of commands, no task borrows a member's key through it."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 `status` and `diagnose` must report this with the code `told-to-stop`, and not as a crash.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

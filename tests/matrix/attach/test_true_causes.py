@@ -1,7 +1,5 @@
 """Faults whose cause is not where an operator would look first."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """An etcd that can read its certificates only through the groups that its unit gives it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -4,8 +4,6 @@
 must survive the repair and the adoption.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

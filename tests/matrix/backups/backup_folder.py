@@ -1,7 +1,5 @@
 """The default backup folder, beside the inventory of a lab."""
 
-from __future__ import annotations
-
 from etcdctl_remote.features.lab.model import Lab
 
 

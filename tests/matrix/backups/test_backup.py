@@ -4,8 +4,6 @@
 wipes a node. A *drill* is the test restore that follows a backup.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import math

@@ -4,8 +4,6 @@ The key `whose` shows which backup was restored: it is "ours" in the genuine one
 `saved_cluster.restore` only gives the lab a freshly deployed cluster: it is not the task `restore`.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """The one line of production.md, on nodes. `tests/unit/features/maintain/` lets months pass."""
 
-from __future__ import annotations
-
 from contextlib import closing, contextmanager
 
 import pytest

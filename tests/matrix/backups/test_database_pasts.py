@@ -1,7 +1,5 @@
 """Our readers of etcd's database agree with a real etcd on loopback, after each change that a task can make to it."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

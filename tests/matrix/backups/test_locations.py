@@ -4,8 +4,6 @@
 wipes a node. `moto` is a local server that imitates S3.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

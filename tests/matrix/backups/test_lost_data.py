@@ -4,8 +4,6 @@ Pruning must keep the last good backup, even if the inventory asks to keep only 
 cluster up as another tool would, and writes the key `precious` with the value "kept".
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from dataclasses import replace

@@ -4,8 +4,6 @@ Such a backup is *unconfirmed*: no majority vouches that it has every write. So 
 The key `last` is the last write, and each test restores the backup to look for it.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

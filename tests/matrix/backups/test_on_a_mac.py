@@ -4,8 +4,6 @@
 writes the key `precious` (`oracle.KEY`) with the value "kept". `oracle.etcdctl` asks that cluster directly.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import platform

@@ -1,7 +1,5 @@
 """Scheduled backups: one node takes each, another steps in if it cannot, and no member is disturbed."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

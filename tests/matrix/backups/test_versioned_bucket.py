@@ -4,8 +4,6 @@
 object. Each backup here has 24 bytes: its own name.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -4,8 +4,6 @@
 shows which backup was restored.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 `faults.busy` gives each node half a core, and runs eight busy loops on it.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.cluster import adopting, clients, drive, saved_cluster

@@ -4,8 +4,6 @@ The report has one row for each certificate in each *place*: `laptop` is the sto
 file, and `wire:PORT` is what the member serves. A node's client certificate is the file `etcdctl.crt`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """From deploy to destroy with auth on, the debug log names every request, and has no key, password or token."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -3,8 +3,6 @@
 A *leaf* is a node's certificate, as opposed to a CA's. The *store* is the folder of certificates on this computer.
 """
 
-from __future__ import annotations
-
 import shutil
 import time
 from dataclasses import replace

@@ -4,8 +4,6 @@ With a command, the task pipes each request to it. With a folder, the task write
 somebody has put the certificates beside them. A *sealed* key is our own CA's key, encrypted with age.
 """
 
-from __future__ import annotations
-
 import ssl
 from http.client import HTTPSConnection
 from pathlib import Path

@@ -1,7 +1,5 @@
 """An application from `certs.issue` neither loses nor gains access by surprise when etcd's auth changes."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests import exit_codes

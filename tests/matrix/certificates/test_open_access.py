@@ -1,7 +1,5 @@
 """Access that a task could not end, or would open unseen, is named. A real etcdctl tries it."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

@@ -4,8 +4,6 @@ A *sealed* key is encrypted in the certificate store, here with the passphrase i
 a revocation is refused.
 """
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

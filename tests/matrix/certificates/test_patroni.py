@@ -4,8 +4,6 @@
 new certificate. The advised commands write both into the folder that Patroni reads.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import time

@@ -3,8 +3,6 @@
 The *section* is the `etcd3:` part of Patroni's configuration, which `certs.issue` and `certs.export` print.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ The *store* is the folder of certificates on this computer. Whether the old CA i
 n2's former peer certificate.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

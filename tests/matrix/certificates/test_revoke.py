@@ -4,8 +4,6 @@
 refuse it. The variables `operator`, `app` and `other` are such commands, each with that client's files.
 """
 
-from __future__ import annotations
-
 import base64
 import shutil
 import ssl

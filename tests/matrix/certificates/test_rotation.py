@@ -5,8 +5,6 @@ functions of `rotation_killed` kill a rotation at this pair's share of the steps
 returns a line for the summary of the test run.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 

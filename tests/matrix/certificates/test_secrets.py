@@ -4,8 +4,6 @@ The test runs each such task, collects all keys that ever appear in the store, a
 processes, in the output and in the node's files. At the end it plants keys, to prove that the search finds them.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable
 from pathlib import Path

@@ -3,8 +3,6 @@
 A *leaf* is a node's certificate, as opposed to a CA's.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -5,8 +5,6 @@ The key `original` is written between the backup and the restore, and `since` af
 are the titles of the steps that stop etcd and that complete the swap of the data.
 """
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -3,8 +3,6 @@
 This file kills it while a step runs. The fault matrix (`faults/`) kills it right after each step.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

@@ -15,8 +15,6 @@ the same command does the harm. If the cause was a bug in the other tool, `injec
 | 8, 9, 10 | k3s#12908, rancher#11093, kubespray#6084 | the gate: a listed member is not wiped | a voter without data |
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager

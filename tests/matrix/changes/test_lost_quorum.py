@@ -1,7 +1,5 @@
 """Members stop, hosts reboot, a firewall closes. Each fault is reported correctly, and the cluster recovers."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

@@ -4,8 +4,6 @@
 asserts that a block changes no process and no file on the nodes, apart from etcd's data.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """`status` names a killed change from the hosts' record, and never a run that is still going on."""
 
-from __future__ import annotations
-
 import signal
 
 import pytest

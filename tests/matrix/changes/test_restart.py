@@ -4,8 +4,6 @@ The *gate* is the safety check before a member is disturbed, and the task `may` 
 is the task's own test client: it writes during the change, and reports lost writes and gaps.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

@@ -6,8 +6,6 @@ phrases of its message. `drive.assert_untouched` asserts that a block restarts n
 outside `but`.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from dataclasses import dataclass

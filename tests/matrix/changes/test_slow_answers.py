@@ -1,7 +1,5 @@
 """One slow answer does not make a member count as down, and events during a run add no step to its plan."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

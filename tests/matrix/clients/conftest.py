@@ -1,7 +1,5 @@
 """One installation of Patroni for all tests of this part."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.cluster import postgres

@@ -1,7 +1,5 @@
 """Access ends when the operator says so. A real etcdctl tries it, with the files that the client was given."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests import exit_codes

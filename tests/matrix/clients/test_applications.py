@@ -4,8 +4,6 @@ The applications are Patroni, Kubernetes' API server and Prometheus, all on n6. 
 Debian's. Only what a plan advises is done by hand.
 """
 
-from __future__ import annotations
-
 import time
 
 import pytest

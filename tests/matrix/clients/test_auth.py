@@ -5,8 +5,6 @@ was given. `app` logs in with its certificate, and `pg` with a password. The use
 tasks.
 """
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

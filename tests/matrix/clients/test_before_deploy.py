@@ -4,8 +4,6 @@
 message about a client begins with its name.
 """
 
-from __future__ import annotations
-
 import socket
 
 import pytest

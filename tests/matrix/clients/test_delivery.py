@@ -4,8 +4,6 @@
 was given. Messages name a client on a host as CLIENT@HOST.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

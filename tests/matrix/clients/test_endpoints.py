@@ -1,7 +1,5 @@
 """A client that reads its endpoints from our files has a working one at every moment, or the plan says otherwise."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

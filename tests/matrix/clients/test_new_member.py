@@ -4,8 +4,6 @@
 was given. `app` logs in with its certificate, and `pg` with a password.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

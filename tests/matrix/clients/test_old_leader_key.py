@@ -4,8 +4,6 @@ The key `leader` names Patroni's primary. Each test lets it change from pg1 to p
 which it is still pg1.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

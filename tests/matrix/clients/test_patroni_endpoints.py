@@ -5,8 +5,6 @@ client in the inventory. `pair.keeping(NAME)` asserts that NAME is the primary a
 PostgreSQL must also never have stopped, unless `running=False`.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -7,8 +7,6 @@ PostgreSQL must also never have stopped, unless `running=False`. `kill_after` ru
 done the step with the given title.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -7,8 +7,6 @@ PostgreSQL must also never have stopped, unless `running=False`. `pair.lag(NAME)
 replica does not get.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

@@ -5,8 +5,6 @@ etcd 3.6 has no v2 API, so the upgrade is refused until Patroni's section `etcd:
 and never stops.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

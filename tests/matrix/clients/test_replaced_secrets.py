@@ -4,8 +4,6 @@ With auth on, each node holds `token.key`, with which etcd signs its JWTs. Here 
 password of our own tasks.
 """
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

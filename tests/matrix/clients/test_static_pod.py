@@ -4,8 +4,6 @@ The pod mounts the client's folder. A running pod did not see the files that 0.3
 version. `former` is 0.3.0, and `compatibility.program` its command line. `kubelet.api_server` returns a process ID.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -4,8 +4,6 @@
 was given. `follow` runs the advice of `status` until none is left, and returns the commands.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

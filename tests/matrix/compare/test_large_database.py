@@ -4,8 +4,6 @@
 too little memory for that is compared by a downloaded snapshot.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import closing, contextmanager
 from dataclasses import replace

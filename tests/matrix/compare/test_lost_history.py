@@ -4,8 +4,6 @@ Raft then sees nothing wrong, so the tasks must notice by themselves. `follow` r
 left, and returns the commands.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ The *odd* member is the one that differs from the majority. `damage` changes the
 member's database file, and `values` returns the set of values that the members serve.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 

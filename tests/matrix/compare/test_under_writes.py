@@ -4,8 +4,6 @@
 slow.
 """
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 
 import pytest

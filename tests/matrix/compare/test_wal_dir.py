@@ -4,8 +4,6 @@ With a `wal-dir`, etcd's log lies outside its data directory. `replace-node` ref
 for a repair by hand.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

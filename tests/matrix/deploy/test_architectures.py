@@ -1,7 +1,5 @@
 """amd64 and arm64 side by side: each host gets the archive of its own architecture, and it runs."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

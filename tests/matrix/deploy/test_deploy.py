@@ -4,8 +4,6 @@ Each kind of cluster is deployed once. A test that asks for `cluster` runs on ev
 only on the cluster of five.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """etcd comes from each host's own package mirror, and its package is never installed."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

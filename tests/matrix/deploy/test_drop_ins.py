@@ -4,8 +4,6 @@ A line such as `ExecStartPre=`, without a value, discards our unit's own lines w
 and `EnvironmentFile` to pass `--initial-cluster-state=new` at the very first start, and only then.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

@@ -4,8 +4,6 @@
 that matches a pattern with what the given function returns.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys

@@ -5,8 +5,6 @@
 the temporary unit that takes a port or disk space away.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import tarfile

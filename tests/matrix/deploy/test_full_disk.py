@@ -1,7 +1,5 @@
 """A member on a full disk recovers when its operator follows the advice."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

@@ -4,8 +4,6 @@
 was replaced.
 """
 
-from __future__ import annotations
-
 import json
 
 import pytest

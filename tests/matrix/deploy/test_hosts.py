@@ -1,7 +1,5 @@
 """What the preflight reports about the names, links, sandboxes and latency of realistic hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -4,8 +4,6 @@
 checksum. `lab.state` is the operator's folder. `drive.INVOKE` runs a task through `invoke`, as in a checkout.
 """
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -4,8 +4,6 @@ A *cut* is a `KillPoint`: a host, a step, and whether the kill comes before, dur
 last run.
 """
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -1,7 +1,5 @@
 """A deploy is killed twice, and a second operator tries to deploy while the first holds the lock."""
 
-from __future__ import annotations
-
 import signal
 
 import pytest

@@ -1,7 +1,5 @@
 """`deploy` detects the changes that belong to other tasks, names those tasks, and changes nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

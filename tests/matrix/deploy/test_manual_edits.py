@@ -3,8 +3,6 @@
 `drive.assert_fails` runs a task, by default `deploy -y`, and asserts its exit code and phrases of its message.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from pathlib import Path

@@ -4,8 +4,6 @@ Most tests call the checks directly. `connect_to_lab` gives them the inventory, 
 the SSH connections (`fleet`).
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable, Iterator

@@ -4,8 +4,6 @@ A task runs with the released version if it gets `program=`, and otherwise with 
 `installed_cluster` sets a cluster up as another tool would, and writes the key `precious` with the value "kept".
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from dataclasses import replace

@@ -6,8 +6,6 @@ The killed run's journal is lost, so only the records that it wrote on the hosts
 every member, and that nothing is left to do.
 """
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 
 import pytest

@@ -4,8 +4,6 @@ A *command* is one script that runs over SSH. An *observation* is one look at th
 asserted, so that an added round trip is noticed.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

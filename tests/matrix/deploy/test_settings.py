@@ -4,8 +4,6 @@ The *trial* starts a temporary etcd with the new settings in /run/etcdctl-remote
 `drive.assert_fails` runs a task, by default `deploy -y`, and asserts its exit code and phrases of its message.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

@@ -1,7 +1,5 @@
 """Start, stop and destroy all members, without loss of their data."""
 
-from __future__ import annotations
-
 import json
 import re
 from datetime import datetime

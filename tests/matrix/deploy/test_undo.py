@@ -4,8 +4,6 @@
 at the point that its first three arguments name: a host, a step, and a moment.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

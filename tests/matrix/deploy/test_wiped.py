@@ -5,8 +5,6 @@ The *marker*, /etc/etcd/member, shows that a host has had a member. Once it exis
 `drive.assert_untouched` asserts that a block restarts no member, and changes no file on the nodes outside `but`.
 """
 
-from __future__ import annotations
-
 import shutil
 import signal
 import time

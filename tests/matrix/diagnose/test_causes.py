@@ -4,8 +4,6 @@ Each function of `slowness` is a context manager that causes one kind of trouble
 `diagnose` measures the LASTING_CAUSES while they last, and finds the LOGGED_CAUSES in etcd's log after they have ended.
 """
 
-from __future__ import annotations
-
 import time
 
 import pytest

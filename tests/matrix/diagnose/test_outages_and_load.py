@@ -1,7 +1,5 @@
 """`diagnose` with members that do not serve, and with clients that misuse sound members."""
 
-from __future__ import annotations
-
 import os
 from contextlib import closing
 

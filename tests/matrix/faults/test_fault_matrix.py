@@ -1,7 +1,5 @@
 """The fault matrix: every task that disturbs, under every fault, on one lab."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

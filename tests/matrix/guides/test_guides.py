@@ -4,8 +4,6 @@ A reader types a guide's commands into a real terminal. `reader.examples` maps t
 what is typed instead in the lab.
 """
 
-from __future__ import annotations
-
 import tempfile
 from contextlib import contextmanager
 from pathlib import Path

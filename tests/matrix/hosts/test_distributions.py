@@ -1,7 +1,5 @@
 """A distribution's own etcd package, sudoers and sudo. The tests follow the advice word for word."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

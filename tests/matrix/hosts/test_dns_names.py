@@ -1,7 +1,5 @@
 """An inventory as people type it, on real nodes: a list of nodes with only DNS names, and values with units."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """On hosts of another cluster, every task first says whose they are, and changes nothing."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from pathlib import Path

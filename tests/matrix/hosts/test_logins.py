@@ -1,7 +1,5 @@
 """Every kind of login that operators have, on real nodes: shells, users, passwords, agents, limits."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import time

@@ -1,7 +1,5 @@
 """Unusual addresses, routes, ports and paths, on real nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

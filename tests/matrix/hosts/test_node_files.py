@@ -6,8 +6,6 @@ PREPARED is the directory, inside the data directory, in which a restore prepare
 aside, it saves the member's identity beside it, as `etcdctl-remote.identity`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path

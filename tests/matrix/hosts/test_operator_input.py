@@ -1,7 +1,5 @@
 """What people type and save, on one node: an inventory from Windows, a mirror that wants a login, output to a full disk."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import subprocess

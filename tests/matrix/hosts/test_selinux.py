@@ -4,8 +4,6 @@ The guard keeps a member from starting without its data. Our latest release writ
 with SELinux, this version uses a command of the unit instead.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.errors import Failed

@@ -4,8 +4,6 @@
 limit. `line.down.counted` and `line.up.counted` have the bytes from and to each host since `line.clear()`.
 """
 
-from __future__ import annotations
-
 import socket
 from contextlib import closing
 from pathlib import Path

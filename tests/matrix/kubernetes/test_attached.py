@@ -3,8 +3,6 @@
 A `Shop` is one namespace of the control plane. `run` runs a task, and asserts its exit code, by default 0.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -4,8 +4,6 @@ A `Shop` is one namespace of the control plane, and `identities()` returns the U
 Widget and Gadget are custom resources. `-n` is a dry run.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from itertools import cycle, islice

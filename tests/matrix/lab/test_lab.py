@@ -4,8 +4,6 @@ Each node has three logins: root, ops with sudo, and admin with sudo and a passw
 container, without SSH. `owners.me()` is `PID:START TIME` of this process; its PID makes a lab's name unique.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

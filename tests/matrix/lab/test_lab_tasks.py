@@ -4,8 +4,6 @@
 labs that killed runs have left.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`make versions`, with Go's own client and a module proxy in a folder."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Release archives have the official layout, and are never trusted without their checksum."""
 
-from __future__ import annotations
-
 import hashlib
 import tarfile
 from collections.abc import Callable

@@ -4,8 +4,6 @@ A life is a sequence of tasks and accidents on one cluster, with checks after ea
 does. `faults` returns the failures instead, each under the name of its check.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.lives.run import faults, live

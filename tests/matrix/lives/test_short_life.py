@@ -4,8 +4,6 @@ A life is a sequence of tasks and accidents on one cluster, with checks after ea
 the CAs, and operator b restores a backup.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.lives.run import live

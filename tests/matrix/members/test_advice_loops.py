@@ -6,8 +6,6 @@ All tests share one lab of four nodes, three of them members. Each test but the 
 `release(VERSION)` gets that release's archive, or skips the test.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A member that was added by hand has a name that contains unit lines. It must not get into another node's unit."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.desired.layout import Layout

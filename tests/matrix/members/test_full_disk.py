@@ -4,8 +4,6 @@ In each lab n1 to n3 are the members (`list_only_base`), and n4 is to be added. 
 MiB.
 """
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

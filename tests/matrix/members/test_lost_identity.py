@@ -5,8 +5,6 @@ before the task. They say where it is killed: on which hosts, at which step, and
 left to do.
 """
 
-from __future__ import annotations
-
 import re
 import time
 

@@ -8,8 +8,6 @@ our program with three more arguments before the task. They say where it is kill
 when.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import ssl

@@ -4,8 +4,6 @@
 it ran. `release(VERSION)` gets that release's archive, or skips the test.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

@@ -1,7 +1,5 @@
 """All nodes get new addresses, or one member grows to three. The first refusal names the task that succeeds."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 

@@ -1,7 +1,5 @@
 """All mistakes that can be derived from the working cluster's setup, and the cases that a seed draws from them."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections import Counter

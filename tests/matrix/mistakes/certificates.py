@@ -1,7 +1,5 @@
 """Certificates, right and wrong, made without any code of the product."""
 
-from __future__ import annotations
-
 import datetime
 import ipaddress
 from dataclasses import dataclass, field

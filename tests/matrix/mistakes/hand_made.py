@@ -1,7 +1,5 @@
 """The hand-made cluster on lab nodes: three members, and a fourth host for its clients."""
 
-from __future__ import annotations
-
 import base64
 import io
 import tarfile

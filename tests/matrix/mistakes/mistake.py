@@ -1,7 +1,5 @@
 """A mistake: which thing is wrong, in which way, and the words by which advice may name that thing."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import dataclass

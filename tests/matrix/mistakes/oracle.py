@@ -1,7 +1,5 @@
 """Whether a cluster is broken: etcdctl asks each member at its advertised URL, from another host."""
 
-from __future__ import annotations
-
 import json
 import re
 import time

@@ -1,7 +1,5 @@
 """The score of a seed, and how it is shown."""
 
-from __future__ import annotations
-
 from .screens import HEIGHT, height
 from .verdicts import Kind
 

@@ -1,7 +1,5 @@
 """What a person sees of `status` on a terminal of the usual size."""
 
-from __future__ import annotations
-
 import math
 import re
 

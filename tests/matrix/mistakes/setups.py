@@ -1,7 +1,5 @@
 """What a person has put on the hosts of a working TLS cluster. Every mistake is derived from this."""
 
-from __future__ import annotations
-
 import ipaddress
 from dataclasses import dataclass, field, replace
 

@@ -1,7 +1,5 @@
 """The three places where people keep etcd's settings, and how a setting is spelled in each."""
 
-from __future__ import annotations
-
 import re
 
 import yaml

@@ -5,8 +5,6 @@ files, and `cluster.working` has a correct one for each node. The style says whe
 "variables" or "file". `screen` returns what `status` shows in a terminal. `hunter2` and `t0ken-of-ours` are the secrets.
 """
 
-from __future__ import annotations
-
 import re
 import ssl
 from dataclasses import replace

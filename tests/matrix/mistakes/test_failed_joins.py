@@ -1,7 +1,5 @@
 """A host of a hand-made cluster (n1 to n3) that should be a member, and is none. `status` must say why."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -6,8 +6,6 @@ files, and `cluster.working` has a correct one for each node. The style says whe
 `plant` keeps a command running there, in the unit `planted`.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from dataclasses import replace

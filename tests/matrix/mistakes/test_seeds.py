@@ -6,8 +6,6 @@ all its cases. Run it with `make matrix PART=mistakes SEED="7 8"`. With `CASES="
 A seed is one test, because its cases share a lab and a score.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 

@@ -1,7 +1,5 @@
 """An etcd without a unit and without settings, as the first page of etcd's manual starts it."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab import releases

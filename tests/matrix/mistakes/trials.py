@@ -1,7 +1,5 @@
 """One case on the nodes: make the mistake, ask the oracle, ask `status`, and judge."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass, replace
 

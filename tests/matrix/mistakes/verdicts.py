@@ -1,7 +1,5 @@
 """Whether what `status` says fits the mistake that was made, and what the oracle has found."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """The mistakes in certificates, keys and CA files. A file's content decides which mistakes apply to it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

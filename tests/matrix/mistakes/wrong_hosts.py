@@ -1,7 +1,5 @@
 """The mistakes around etcd: its ports, its limits, its environment and the owner of its data."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

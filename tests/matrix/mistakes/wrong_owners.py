@@ -1,7 +1,5 @@
 """The mistakes in the owners and modes of what etcd runs, reads and writes, and of the folders on the way."""
 
-from __future__ import annotations
-
 import posixpath
 
 from .mistake import MILD, Mistake, word

@@ -1,7 +1,5 @@
 """The mistakes in etcd's settings. The kind of a setting's value decides which mistakes apply to it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 from urllib.parse import urlsplit

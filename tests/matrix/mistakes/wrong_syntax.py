@@ -1,7 +1,5 @@
 """Typing errors in the text of the unit, the file of variables and the configuration file."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from .mistake import MILD, Mistake, word

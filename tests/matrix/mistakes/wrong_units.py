@@ -1,7 +1,5 @@
 """The mistakes in the options of the unit. Those with a path take it from the settings, or name one that is missing."""
 
-from __future__ import annotations
-
 import posixpath
 
 from .mistake import MILD, Mistake, word

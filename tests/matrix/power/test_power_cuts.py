@@ -1,7 +1,5 @@
 """A real virtual machine loses power three times. What a step has reported as done is still there after each boot."""
 
-from __future__ import annotations
-
 import signal
 import sys
 

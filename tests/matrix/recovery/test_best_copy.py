@@ -5,8 +5,6 @@ keys tells the copies apart. `saved_cluster.restore` only gives the lab a freshl
 `restore`. The helpers that end in `_attached` are for a cluster that another tool has installed.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -5,8 +5,6 @@ written into the restored data. `saved_cluster.restore` only gives the lab a fre
 `restore`.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

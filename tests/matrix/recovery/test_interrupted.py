@@ -5,8 +5,6 @@ Most tests first run the task undisturbed, and read its steps from the journal. 
 undo brings it back. `saved_cluster.restore` only gives the lab a freshly deployed cluster: it is not the task `restore`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import time

@@ -1,7 +1,5 @@
 """Restore some keys while the cluster serves, and let `usage` show what fills it."""
 
-from __future__ import annotations
-
 import gzip
 import re
 import tarfile

@@ -4,8 +4,6 @@ A restore raises the revision and marks all earlier ones as compacted. So each w
 compacted", which tells it to list all keys again.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from pathlib import Path

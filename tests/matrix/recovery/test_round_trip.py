@@ -3,8 +3,6 @@
 The key `before` is in the backup, and the key `after` is not. So a restore removes `after`, and an undo brings it back.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The lab of the hand-made cluster."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.matrix.mistakes.hand_made import hand_made

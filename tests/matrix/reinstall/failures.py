@@ -1,7 +1,5 @@
 """First installations that have failed, and an operator who types what the program prints."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Callable

@@ -5,8 +5,6 @@ files, and `cluster.working` has a correct one for each node. FAILURES are the w
 `follow_status` runs what `status` advises. `start_again` runs the `init` and `deploy --replace` that a task has printed.
 """
 
-from __future__ import annotations
-
 from itertools import cycle
 
 import pytest

@@ -4,8 +4,6 @@ The fixture `cluster` is an etcd that was installed by hand on n1 to n3. A setup
 files, and `cluster.working` has a correct one for each node. `cluster.client` is a fourth host.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab import access

@@ -1,7 +1,5 @@
 """With `backup.encrypt`, no plain copy of the data stays on this computer: not after an upgrade, and not after SIGHUP."""
 
-from __future__ import annotations
-
 import shutil
 import signal
 

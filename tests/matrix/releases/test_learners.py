@@ -4,8 +4,6 @@
 many learners. The step `RewriteMembers` makes etcd store the list again.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -4,8 +4,6 @@
 with three more arguments before the task. They say where it is killed: on which hosts, at which step, and when.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

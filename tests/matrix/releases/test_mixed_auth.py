@@ -1,7 +1,5 @@
 """While members of 3.4 and 3.5 run together, no task sends a request about auth that 3.4 cannot apply."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import ssl

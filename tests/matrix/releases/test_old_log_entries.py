@@ -1,7 +1,5 @@
 """Upgrades to 3.7 with log entries of 3.5. From 3.7.4 on, etcd skips them; earlier patches need a snapshot after them."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

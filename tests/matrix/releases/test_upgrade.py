@@ -5,8 +5,6 @@ block, and records what was acknowledged. `PROGRAM_KILLED_AT` is our program wit
 They say where it is killed: on which hosts, at which step, and when.
 """
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

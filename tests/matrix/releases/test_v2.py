@@ -4,8 +4,6 @@ If the keys were deleted, the members still have v2 data, but there is nothing t
 them to an encrypted file first. That run is killed after the step that saves them, and the next run finishes.
 """
 
-from __future__ import annotations
-
 import json
 
 import pyrage

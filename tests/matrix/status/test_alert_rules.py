@@ -4,8 +4,6 @@ A series is given as a name and its values. The name is a metric, and after a sp
 that label it belongs to n1.
 """
 
-from __future__ import annotations
-
 import json
 import re
 

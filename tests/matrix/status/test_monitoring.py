@@ -4,8 +4,6 @@
 enough to fire. The second argument of `until` is what a timeout reports.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from functools import partial

@@ -1,7 +1,5 @@
 """`versions` on real nodes, with a release site on loopback."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.desired.etcd import versions

@@ -1,7 +1,5 @@
 """`etcdctl`, `logs`, `audit`, `check`, the lock and the installed package, on real nodes."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import json

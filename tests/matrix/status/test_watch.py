@@ -1,7 +1,5 @@
 """`status --watch` and `overview` on real nodes, in a real terminal."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import time

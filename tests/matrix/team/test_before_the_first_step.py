@@ -1,7 +1,5 @@
 """A task refuses before its first step, and its dry run refuses in the same way, over a connection that cannot write."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute, write

@@ -4,8 +4,6 @@ Each job has a new checkout, without a certificate store, a journal or a termina
 see `tests/cluster/ci_job.py`. The lab has five hosts. n3 is a member all the time, and also the host of the client.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

@@ -4,8 +4,6 @@ A folder is an operator's directory, with the inventory, the certificate store a
 same cluster as it is run from a copy of that folder, which then misses all later changes.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.tasks import namespace

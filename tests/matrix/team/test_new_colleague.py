@@ -4,8 +4,6 @@ A folder is an operator's directory, with the inventory, the certificate store a
 the same cluster, as run from each operator's folder. The shared store is an encrypted copy in a directory beside both.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

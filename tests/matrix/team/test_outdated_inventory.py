@@ -5,8 +5,6 @@ same cluster as it is run from a copy of that folder, which then misses all late
 would undo such a change.
 """
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

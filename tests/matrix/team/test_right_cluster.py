@@ -3,8 +3,6 @@
 `old` is a copy of the operator's folder from before that change.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

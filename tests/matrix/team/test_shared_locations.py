@@ -4,8 +4,6 @@ A second operator or a cron job is imitated by `folders.copy`: the same cluster,
 inventory.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """What the tasks must do on a cluster that is set up in an unusual way, and works."""
 
-from __future__ import annotations
-
 from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, attached, drive

@@ -1,7 +1,5 @@
 """Changes of a member's setup that several unusual set-ups share."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from cryptography import x509

@@ -1,7 +1,5 @@
 """The hand-made cluster of the part `mistakes`, on a lab whose networks are put back afterwards."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

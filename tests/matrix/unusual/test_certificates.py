@@ -5,8 +5,6 @@ applies a change to every member's usual setup, proves that etcd works, and runs
 `with_settings`, None removes an entry.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -5,8 +5,6 @@ The fixture `cluster` is an etcd that was installed by hand. A setup is one memb
 replaces certificates with ones that differ as given. `host.second` is a host's second address.
 """
 
-from __future__ import annotations
-
 import datetime
 from dataclasses import replace
 

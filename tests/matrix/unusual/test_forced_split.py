@@ -1,7 +1,5 @@
 """A member that was cut off and started with `force-new-cluster` keeps its IDs, and leads a cluster of its own."""
 
-from __future__ import annotations
-
 import re
 import shlex
 

@@ -1,7 +1,5 @@
 """`check` and `restart` accept an unusual firewall that works for etcd, also on a cluster that we have deployed."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

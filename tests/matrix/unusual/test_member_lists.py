@@ -3,8 +3,6 @@
 `etcdctl snapshot restore` of 3.4 leaves the old members in the database, where 3.6 reads the list. They are zombies.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

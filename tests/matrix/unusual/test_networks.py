@@ -5,8 +5,6 @@ The fixture `cluster` is an etcd that was installed by hand. A setup is one memb
 names, the members know each other as n1.etcd.test and so on.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

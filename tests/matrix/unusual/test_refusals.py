@@ -5,8 +5,6 @@ The fixture `cluster` is an etcd that was installed by hand. A setup is one memb
 library cannot parse a certificate with EXPLICIT_CA_FALSE, but etcd can.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

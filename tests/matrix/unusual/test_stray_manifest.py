@@ -1,7 +1,5 @@
 """A backup of etcd's manifest in kubelet's folder, under a real kubelet."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

@@ -3,8 +3,6 @@
 The fixture `cluster` is an etcd that was installed by hand. `cluster.edit` writes files without a reload or a restart.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

@@ -5,8 +5,6 @@ The fixture `cluster` is an etcd that was installed by hand. A setup is one memb
 with an empty value, such as `ExecStart=`, drops the unit's earlier values.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.matrix.mistakes.setups import DATA, PKI, USER

@@ -4,8 +4,6 @@
 in the background, and `drive.finish` waits for its end.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute

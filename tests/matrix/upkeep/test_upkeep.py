@@ -4,8 +4,6 @@ All tests share one cluster with a small quota, whose members compare their data
 needed, and leaves it healthy.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import ssl

@@ -1,7 +1,5 @@
 """Hosts that have uutils and sudo-rs in the place of GNU coreutils and sudo."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Every view that has rows, filled with the reports of a cluster that has run for a year."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Output streams for tests, with and without a terminal."""
 
-from __future__ import annotations
-
 import io
 from collections.abc import Mapping
 from typing import Literal

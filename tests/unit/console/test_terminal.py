@@ -4,8 +4,6 @@
 None means a pipe.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 

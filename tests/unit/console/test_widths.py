@@ -4,8 +4,6 @@
 samples SHORT and LONG differ in the length of their names.
 """
 
-from __future__ import annotations
-
 import ast
 import inspect
 import re

@@ -1,7 +1,5 @@
 """Inventories and certificates that several tests share; the certificates are made-up bytes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdctl_remote.desired.host.build_host_spec import Pki

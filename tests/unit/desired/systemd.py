@@ -1,7 +1,5 @@
 """Read a unit as systemd does: systemd.syntax(7), and "Command lines" in systemd.service(5)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 Line = tuple[str, str, str]

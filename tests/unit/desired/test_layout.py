@@ -4,8 +4,6 @@ The tests search the source for paths such as /etc/etcd. A second copy of a path
 inventory, or be forgotten in a change.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -5,8 +5,6 @@ execute. The *canary* writes test keys while members are disturbed. A stage's *g
 search the source, to show that no task has a way around all this.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import contextmanager
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Read from a plan which members it restarts or moves, and in which order."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 from etcdctl_remote.engine.installation.ours import OurInstallation

@@ -1,7 +1,5 @@
 """Which members may be asked for a hash of their data. Computing it delays their writes, and needs memory."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import count
 

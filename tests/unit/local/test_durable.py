@@ -3,8 +3,6 @@
 On macOS, `fsync` does not flush the disk's own cache, and the `fcntl` command F_FULLFSYNC does.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

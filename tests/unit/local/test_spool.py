@@ -4,8 +4,6 @@ The spool is the temporary folder in which a run tests and encrypts its snapshot
 locks it, and removes those there that nobody has locked.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import subprocess

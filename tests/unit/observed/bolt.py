@@ -1,7 +1,5 @@
 """Minimal databases and write-ahead logs in etcd's formats."""
 
-from __future__ import annotations
-
 import struct
 
 PAGE = 4096

@@ -1,7 +1,5 @@
 """Copies of a cluster's data, for tests of their ranking."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 from etcdctl_remote.observed.data.copies import CopyKind, DataCopy

@@ -1,7 +1,5 @@
 """Journals of real failed starts. Each case has a name, the lines, our explanation, and the advice."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Hosts of a cluster of three in common states, and the status that is made of them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

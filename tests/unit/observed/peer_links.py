@@ -1,7 +1,5 @@
 """Observations of a cluster in which some links between members are missing."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdctl_remote.observed.member.links import stored_contexts

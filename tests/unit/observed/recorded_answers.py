@@ -1,7 +1,5 @@
 """What real hosts answered to the script that observes them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdctl_remote.observed.host.answer import parse

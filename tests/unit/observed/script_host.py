@@ -1,7 +1,5 @@
 """A node and a stand-in for its systemctl, to run the observing script on this machine."""
 
-from __future__ import annotations
-
 from etcdctl_remote.desired.inventory.model import NodeSpec
 
 NODE = NodeSpec("n1", "h1", address="10.0.0.1")

@@ -11,8 +11,6 @@ An answer consists of sections, each after a line `@@NAME`. The files in `record
 is from 3.5.30 with auth on.
 """
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 

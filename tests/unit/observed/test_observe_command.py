@@ -1,7 +1,5 @@
 """A host is observed by one read-only command, whose answer must be complete."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

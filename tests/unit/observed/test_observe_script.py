@@ -4,8 +4,6 @@ The script prints sections, each after a line `@@NAME`. `SYSTEMCTL` is a stand-i
 `*.conf` in the test's folder as a drop-in.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

@@ -3,8 +3,6 @@
 The file `.complete` is written when the unpacking has ended.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Callable

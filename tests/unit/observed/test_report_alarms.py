@@ -4,8 +4,6 @@ etcd lists alarms among the `errors` of a member's status. A `serving_host` is a
 2 GiB. In `status_of(hosts, n2="timed out")`, a keyword marks a node as unreachable.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.observed.state import HostState

@@ -5,8 +5,6 @@
 host became.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

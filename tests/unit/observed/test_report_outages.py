@@ -5,8 +5,6 @@ does not answer. In `status_of(hosts, n3="timed out")`, a keyword marks a node a
 says which member a host became.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -3,8 +3,6 @@
 `cluster_state` makes the nodes n1, n2, … of its `Voter`s, in the cluster 0xC1.
 """
 
-from __future__ import annotations
-
 import itertools
 from dataclasses import replace
 

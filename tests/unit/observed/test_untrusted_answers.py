@@ -4,8 +4,6 @@ Most tests damage a valid answer and parse it. `texts_in` yields all strings in 
 such a string is safe to print. A host's answer consists of sections, each after a line `@@NAME`.
 """
 
-from __future__ import annotations
-
 import json
 import ssl
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Write etcd's write-ahead log from its format, independently of the code that reads it."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 The file states its cost, so the tests decrypt it with the real library. The format: https://age-encryption.org/v1.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 

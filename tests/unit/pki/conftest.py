@@ -1,7 +1,5 @@
 """Fixtures: a cluster of three with its certificate store, and variants with external CAs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path

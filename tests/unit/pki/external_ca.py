@@ -1,7 +1,5 @@
 """Clusters with external CAs. openssl signs for them, as a command or through a folder."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path

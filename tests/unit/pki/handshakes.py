@@ -1,7 +1,5 @@
 """TLS handshakes in memory, as strict as OpenSSL can make them."""
 
-from __future__ import annotations
-
 import ssl
 from pathlib import Path
 

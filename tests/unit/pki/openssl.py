@@ -1,7 +1,5 @@
 """A second certificate authority, made by the distribution's openssl."""
 
-from __future__ import annotations
-
 import functools
 import os
 import subprocess

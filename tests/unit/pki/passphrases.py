@@ -1,7 +1,5 @@
 """A stand-in for the operator who is asked for a passphrase."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from etcdctl_remote.values.secret import Secret

@@ -1,7 +1,5 @@
 """Helpers for tests of the certificate store: read its files, and watch or kill its writes."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import signal

@@ -4,8 +4,6 @@ All entries must be below a folder with the cluster's name, here `demo`. The onl
 `generations` of certificates. "x.age" is the archive's name in messages.
 """
 
-from __future__ import annotations
-
 import io
 import struct
 import tarfile

@@ -4,8 +4,6 @@ The verifiers of `cryptography` and of openssl judge the result. A `Profile` has
 `Credential` is a leaf with its key.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import shutil
 import subprocess

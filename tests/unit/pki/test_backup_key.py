@@ -3,8 +3,6 @@
 `store` is a certificate store that already has certificates. `ensure_backup_signer` reads its key file, or creates it.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 

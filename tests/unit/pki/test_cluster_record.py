@@ -4,8 +4,6 @@ A *generation* is one saved set of certificates, and the link `current` points t
 generation of `cluster`; `prepare` computes the next. The *token* identifies the cluster, and `destroy` makes a new one.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 from collections.abc import Mapping

@@ -4,8 +4,6 @@ A *generation* is one saved set of certificates, and `store` begins with its fir
 with a revoked certificate: ca.crl for clients, and peer-ca.crl for peers. `require_former` gives the one for a rollback.
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from collections.abc import Mapping

@@ -4,8 +4,6 @@ A *generation* is one saved set of certificates, and `current` links to the one 
 `prepare` computes the next, in which `Due` says what to renew.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -6,8 +6,6 @@ scripts, which append to the file `log`, and for `folder_cluster` through a fold
 signed, a `planned_generation` has placeholders in their place. An error's `hosts` has one reason for each leaf or file.
 """
 
-from __future__ import annotations
-
 import ssl
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

@@ -6,8 +6,6 @@ A task writes NAME.csr to requests/, keeps its key in pending/, and is refused u
 and `peer_ca` is "peer-root".
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path

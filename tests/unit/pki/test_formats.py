@@ -4,8 +4,6 @@ The `leaf` is the certificate that we asked for, and the `signer` is the interme
 `accept_answer` checks what the CA has sent against our request, and returns the leaf and its intermediates as PEM.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import UTC, datetime
 from pathlib import Path

@@ -4,8 +4,6 @@ A *generation* is one set of certificates. In it, each node has three: `SERVER` 
 port, and `CLIENT` for its etcdctl, which `generation.client(node)` also returns.
 """
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Callable
 from datetime import UTC, datetime

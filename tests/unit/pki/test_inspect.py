@@ -3,8 +3,6 @@
 A *leaf* is the certificate of a server or client. Its `Profile` says which names, usages and key type it should have.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """The *profiles* of a node: the names and usages of its server, peer and client certificates, for any inventory."""
 
-from __future__ import annotations
-
 import ipaddress
 from dataclasses import replace
 from pathlib import Path

@@ -5,8 +5,6 @@ bundles* that the members trust. Each phase is an ordinary generation, whose `ro
 CAs, those that do not sign. `store` begins with its first generation. By default, each port has its own CA.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

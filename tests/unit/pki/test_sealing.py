@@ -5,8 +5,6 @@ placeholders for the nine leaves, which `sign_pending` then signs. A `Passphrase
 and lists the prompts in `asked`. In `get("of x")`, the words complete "the passphrase …" in messages.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 from collections.abc import Callable

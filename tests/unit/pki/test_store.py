@@ -5,8 +5,6 @@ next without writing, and its `change_lines` say what is new. `store` begins wit
 with three *leaves* (server, peer, client) of 365 days. The *token* identifies the cluster; `destroy` makes a new one.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -5,8 +5,6 @@ loop tries one kill point after another, until the child ends by itself. Tempora
 The *register* lists the certificates that were issued for applications.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 from collections.abc import Mapping

@@ -4,8 +4,6 @@
 folder of *leaves* (certificates) for each node, the *bundles* of trusted CAs, and the *meta* file generation.json.
 """
 
-from __future__ import annotations
-
 import errno
 import json
 import os

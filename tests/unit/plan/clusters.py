@@ -1,7 +1,5 @@
 """Build observations of clusters in any state, for tests of the decisions that depend on them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 

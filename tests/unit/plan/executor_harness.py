@@ -1,7 +1,5 @@
 """A harness for the executor: steps that call a function, a fake clock, and hosts that are only a name."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field, replace
 

@@ -1,7 +1,5 @@
 """Checks of the gate's verdicts, and of how it reads an observation. They run on the gate and on its mutants."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable
 from dataclasses import replace

@@ -3,8 +3,6 @@
 Functions take the gate's modules as one argument, `gate`, so that they can also test a mutant.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Mutants are copies of a module with one small change each. Good tests detect every mutant."""
 
-from __future__ import annotations
-
 import ast
 import sys
 import types

@@ -3,8 +3,6 @@
 These scripts did everything as root, also in a member's directory.
 """
 
-from __future__ import annotations
-
 PREPARE = r"""
 user=$1 data=$2 wal=$3 size=$4 margin=$5; shift 5
 umask 077

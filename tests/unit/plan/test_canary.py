@@ -4,8 +4,6 @@ The canary is a client that sends requests while a plan runs. A *gap* is the tim
 member's *stop* is its longest silence in seconds, or None if that is unknown. The clock starts at 100.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import pytest

@@ -5,8 +5,6 @@ A *gate* returns the reason why it is closed, or None if it holds. `cluster_stat
 "restarted" for `has_restarted`, "linked" for `has_all_links`, and "every" for `all_gates`.
 """
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 import ssl

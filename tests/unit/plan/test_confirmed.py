@@ -4,8 +4,6 @@
 only sends the request, so it may change, but the target may not.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.errors import Refused

@@ -5,8 +5,6 @@ The tests search the source and its scripts for such commands, and compare what 
 A step is *gated* if the executor runs it only after the safety check, the gate.
 """
 
-from __future__ import annotations
-
 import ast
 import importlib
 import pkgutil

@@ -4,8 +4,6 @@
 A `FunctionStep(host, title, work)` calls `work`, by default nothing. `CLOSED` is a condition that never holds.
 """
 
-from __future__ import annotations
-
 import signal
 import threading
 from typing import Any

@@ -8,8 +8,6 @@ gate only if it is less than a second old.
 at its beginning, and is counted in `observations`. `state(number)` gives its result.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext

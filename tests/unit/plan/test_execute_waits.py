@@ -7,8 +7,6 @@ fails has the word "explained" in its error. An awaited etcd may be down for `PA
 `state(number)` gives its result.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -3,8 +3,6 @@
 `format1.jsonl` is the removal of n1 from three members, written by the planner and the journal of commit 09ad2a7.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

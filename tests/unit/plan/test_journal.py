@@ -3,8 +3,6 @@
 A `Journal` is called with each of the executor's events, and writes one line of JSON for each that it records.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

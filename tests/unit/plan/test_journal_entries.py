@@ -3,8 +3,6 @@
 Three readers rely on them: the *measurements* of defragmentations, the *marks* that date a revision, and the backups.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from datetime import UTC, datetime

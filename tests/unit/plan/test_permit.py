@@ -4,8 +4,6 @@ A *permit* is the gate of a step that disturbs a member. It has the risks that t
 returns the reason why it is closed, or None. A host has *settled* once its boot is no longer recent.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

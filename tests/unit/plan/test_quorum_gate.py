@@ -5,8 +5,6 @@ acts (such as a restart) were allowed. So each test also asserts that the gate a
 `UNCHANGED` is the real gate, without the faults that `mutants.py` plants. `tests/matrix/gate` has those, and more states.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

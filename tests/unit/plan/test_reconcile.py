@@ -3,8 +3,6 @@
 `files(desired, observed)` returns the steps for one host. *Rights* are a path's mode, owner and group.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Key material is in no text that is shown, logged or kept: plans, diffs, journals, errors."""
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Callable

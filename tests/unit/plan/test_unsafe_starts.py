@@ -5,8 +5,6 @@ Another tool's unit or container may erase the data directory at each start. The
 A stage waits `until` its condition returns None, which `OPEN` always does.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 
 import pytest

@@ -4,8 +4,6 @@ The fixture `data` is a directory of etcd's user, played by `daemon`, inside a d
 one that this user cannot pass: root's, with mode 0700. `run(script, a, b)` runs shell code as root, with $1 and $2.
 """
 
-from __future__ import annotations
-
 import os
 import pwd
 import shlex

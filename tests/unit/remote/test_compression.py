@@ -4,8 +4,6 @@ The *line* is the connection to a host. Before a snapshot of at least `compressi
 with a sample. The hosts here run the real scripts on this machine, and only pretend the speed.
 """
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import os

@@ -1,7 +1,5 @@
 """The behaviour of a channel towards the threads that wait on it."""
 
-from __future__ import annotations
-
 import os
 from typing import Any
 

@@ -4,8 +4,6 @@ The payload is a tar. The host unpacks each file into a temporary directory `.et
 then renames it. A *generation* is a directory with one set of certificates, such as `pki/1`; `current` links to one.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import os

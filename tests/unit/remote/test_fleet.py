@@ -3,8 +3,6 @@
 `Fleet.each` works on the fleet's hosts. `Fleet.spread` works on any named items, so its tests use a fleet without hosts.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import pty

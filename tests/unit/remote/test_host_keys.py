@@ -1,7 +1,5 @@
 """Reading known_hosts: pure rules; the refusals are tested against a real sshd."""
 
-from __future__ import annotations
-
 import base64
 from pathlib import Path
 

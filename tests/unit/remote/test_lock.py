@@ -3,8 +3,6 @@
 `hold_most` is a context manager. Tests that expect it to fail call only its `__enter__()`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import threading

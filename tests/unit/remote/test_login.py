@@ -1,7 +1,5 @@
 """Logging in with a key: which errors mean that the host rejected the key, and which do not."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """How a host is reached, from the inventory and from `ssh -G`'s answer."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -4,8 +4,6 @@ The user's login shell may be any shell, so it gets only one simple `line`. That
 which reads `size` bytes of the real `script` from its input. `limit` is the time limit in seconds.
 """
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

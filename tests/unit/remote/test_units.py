@@ -1,7 +1,5 @@
 """The commands for systemd, and the lint that refuses a unit if systemd would ignore one of its lines."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

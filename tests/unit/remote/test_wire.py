@@ -1,7 +1,5 @@
 """The error messages for a failed connection to a host."""
 
-from __future__ import annotations
-
 import errno
 import os
 import sys

@@ -1,7 +1,5 @@
 """Stand-ins for the programs of a host, and a way to run a script among them."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Mapping
 from pathlib import Path

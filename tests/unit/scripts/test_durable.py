@@ -3,8 +3,6 @@
 That library syncs each change to the disk. The first tests search the scripts' text for writes that do not use it.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 from itertools import pairwise

@@ -3,8 +3,6 @@
 Most tests search the syntax trees of the package, or the text of the scripts.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 import subprocess

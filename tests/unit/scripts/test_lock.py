@@ -6,8 +6,6 @@ There are two files. `lock` names the run that holds the lock. `busy` is held by
 Its `swapped` replaces texts in the script.
 """
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -7,8 +7,6 @@ The fixture `host` is this machine. `host.add(name, code)` puts a fake program f
 calls of all fakes. `host.run(script, *arguments)` runs a script, and returns its exit code, stdout and stderr.
 """
 
-from __future__ import annotations
-
 import getpass
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """Every task of the program, by its full name."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from invoke.collection import Collection

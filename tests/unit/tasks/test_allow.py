@@ -1,7 +1,5 @@
 """Scripts on a simulated site: `--confirm` is enough for routine work, and never for a surprise."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

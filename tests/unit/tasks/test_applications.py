@@ -1,7 +1,5 @@
 """The tasks for applications' certificates: their output, exit codes and journal entries, without any host."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 The node is unreachable, so each refusal here comes before any host is contacted.
 """
 
-from __future__ import annotations
-
 import base64
 import shutil
 from collections.abc import Callable

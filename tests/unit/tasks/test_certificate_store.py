@@ -1,7 +1,5 @@
 """The tasks for the certificate store, run as a program: their exit codes, messages and files."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The task `certs`, from its flags to its exit code. A fixed report stands in for the look at the hosts."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -3,8 +3,6 @@
 The later tests check single flags of `lab.up`, `logs`, `etcdctl` and `destroy`, with a fake lab or a fake session.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress

@@ -1,7 +1,5 @@
 """The arguments of member tasks are checked against the inventory before any host is contacted."""
 
-from __future__ import annotations
-
 from contextlib import AbstractContextManager
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A task for one node does not wait long for the other hosts."""
 
-from __future__ import annotations
-
 import pytest
 from invoke.context import Context
 from invoke.exceptions import Exit

@@ -4,8 +4,6 @@ A backup may have the cluster's encrypted certificates beside it, in the file th
 certificate store, `restore` fetches it from there. `put_backup` stores a backup with the given manifest.
 """
 
-from __future__ import annotations
-
 import hashlib
 import shutil
 from dataclasses import replace

@@ -3,8 +3,6 @@
 The task renews the certificates that `Due` describes, replaces the CAs (`--ca`), or goes back (`--back`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from datetime import timedelta

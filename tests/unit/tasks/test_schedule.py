@@ -1,7 +1,5 @@
 """`backup.schedule` refuses wrong flags before it contacts a host."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

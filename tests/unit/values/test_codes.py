@@ -4,8 +4,6 @@ The lists below are the promised codes. The tests collect the codes in use from 
 A *sentence* is a message with a code: `Coded("behind", "n2 is behind")`, or a `Finding`.
 """
 
-from __future__ import annotations
-
 import ast
 import copy
 import re

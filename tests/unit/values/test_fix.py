@@ -1,7 +1,5 @@
 """The sentences that the steps of a fix make."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.values.fix import NO_FIX, by_hand, on_host, run, see, steps, when

@@ -1,7 +1,5 @@
 """Credentials in URLs are removed from everything that is shown or logged."""
 
-from __future__ import annotations
-
 import io
 import json
 import re

@@ -4,8 +4,6 @@ The output has sections such as `unit NAME`, `pod PATH` and `process PID`, with 
 key `contained` if it runs in a container. The output is untrusted. What cannot be read is left out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace

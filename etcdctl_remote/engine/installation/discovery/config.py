@@ -4,8 +4,6 @@ The result has etcd's flag names, and values as they would stand on a command li
 parsed, and whatever cannot be read raises ValueError.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """A unit that runs etcd in a container. The unit starts the member, and the volumes say where its files are. Pure."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Read what Docker and Podman say about their containers and volumes. Pure."""
 
-from __future__ import annotations
-
 import json
 import posixpath
 import re

@@ -4,8 +4,6 @@ systemd shows a command without its quotes, so one value may have become several
 recognised by its name, and not by its position.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Sequence

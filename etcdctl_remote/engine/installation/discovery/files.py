@@ -1,7 +1,5 @@
 """Read the config file of another tool's etcd, and name the places of its CA keys."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterable
 from dataclasses import replace

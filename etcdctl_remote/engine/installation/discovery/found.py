@@ -1,7 +1,5 @@
 """An etcd that was found on a host: what runs it, its settings, and where its files lie."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import PurePosixPath

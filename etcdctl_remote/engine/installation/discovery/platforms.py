@@ -1,7 +1,5 @@
 """Where the known platforms keep etcd, and their own commands for a restore and for certificates."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Collection
 from dataclasses import dataclass, replace

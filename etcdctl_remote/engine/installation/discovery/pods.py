@@ -1,7 +1,5 @@
 """Read the manifest of a static pod. Pure."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

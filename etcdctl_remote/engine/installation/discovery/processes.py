@@ -1,7 +1,5 @@
 """The processes that have an etcd database open, as `scripts/attach/find.sh` prints them. Pure."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The password of the root user in another tool's etcd."""
 
-from __future__ import annotations
-
 from ....errors import UsageError
 from ....pki.keyring import Passphrase
 from ....values.secret import Login

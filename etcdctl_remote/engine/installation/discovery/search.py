@@ -1,7 +1,5 @@
 """Ask a host for all that may be an etcd. Only reads."""
 
-from __future__ import annotations
-
 from .... import scripts
 from ....desired.layout import Layout
 from ....remote.host import Command, Host

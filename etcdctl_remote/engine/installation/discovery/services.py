@@ -1,7 +1,5 @@
 """Read a systemd service, and the etcd that it runs without a container. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Check right before a step that the members' data is still as it was when the plan was made. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from ....observed.data.location import other_data_dir

@@ -3,8 +3,6 @@
 Each check returns a sentence for every host that fails it. A drop-in clears a key of our unit with an empty `Key=` line.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from ....desired.etcd import logs

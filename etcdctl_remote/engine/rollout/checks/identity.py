@@ -4,8 +4,6 @@ Each check returns a sentence for every host that fails it, and `@reports` gives
 whether a host is ours. A host has an `old_unit` while an adoption has not yet taken over its member.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from ....desired.inventory.model import ClusterSpec

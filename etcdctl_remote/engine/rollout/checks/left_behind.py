@@ -1,7 +1,5 @@
 """Find what would be left behind by a plan that replaces or removes the data of members. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from ....desired.inventory.model import ClusterSpec

@@ -1,7 +1,5 @@
 """Differences between the inventory and the member list, and the task that fixes each. Pure."""
 
-from __future__ import annotations
-
 from ....desired.inventory.model import ClusterSpec, NodeSpec
 from ....errors import Refused
 from ....observed.diagnosis.data_loss import task_to_join

@@ -1,7 +1,5 @@
 """Find members whose data is not where the inventory says, after a manual move or a changed unit or inventory. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import replace

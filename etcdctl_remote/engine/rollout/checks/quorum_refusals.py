@@ -1,7 +1,5 @@
 """Explain why a change cannot continue when the quorum is lost or unknown. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from ....errors import Refused

@@ -1,7 +1,5 @@
 """Find a `quota-backend-bytes` that the database already fills, so that members would reject writes. Pure."""
 
-from __future__ import annotations
-
 from ....desired.inventory.model import ClusterSpec
 from ....errors import Refused
 from ....observed.data.quota import FLAG, MAX_WRITE_BYTES, parse_quota, running_quota

@@ -1,7 +1,5 @@
 """Find each member's version, and advise what to do if it differs from the inventory's. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from ....desired.etcd import versions

@@ -1,7 +1,5 @@
 """Which checks each kind of change has to pass. One refusal names every host that fails any of them. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import replace
 from functools import partial

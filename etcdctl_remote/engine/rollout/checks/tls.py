@@ -3,8 +3,6 @@
 Each check returns a sentence for every host that fails it. Only `deploy` turns TLS on: see `deploy/enable_tls.py`.
 """
 
-from __future__ import annotations
-
 from typing import get_args
 
 from ....desired.etcd import versions

@@ -4,8 +4,6 @@ A running member trusts the CAs that it started with, whatever is on its disk no
 the new certificate, from the host that will use it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 from urllib.parse import urlsplit

@@ -1,7 +1,5 @@
 """Test new settings by starting etcd briefly, as its unit would, before any member depends on them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace

@@ -5,8 +5,6 @@ healthy, it still uses connections from before a port was closed or a certificat
 disconnect it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 

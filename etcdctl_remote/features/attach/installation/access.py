@@ -3,8 +3,6 @@
 The borrowed key stays in memory. The key of a CA is never read.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

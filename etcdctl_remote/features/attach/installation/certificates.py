@@ -1,7 +1,5 @@
 """Read the certificates of a member that we do not manage, by role (`server`, `peer`, …), with commands to renew them."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 import shlex

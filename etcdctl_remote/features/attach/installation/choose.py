@@ -1,7 +1,5 @@
 """Choose the cluster's member among the etcd installations of one host. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from urllib.parse import urlsplit
 

@@ -4,8 +4,6 @@ A member is recognised by the cluster ID in its write-ahead log, which a stopped
 show a certificate from its own files or its CA. Names and dates are not checked: the connection starts on its own host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import closing, suppress
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 An etcd that first started alone stays a cluster of its own, although its settings now list several members.
 """
 
-from __future__ import annotations
-
 from contextlib import closing, suppress
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Another tool's installation. A task leaves its units and manifests as they were, and installs nothing permanently."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property

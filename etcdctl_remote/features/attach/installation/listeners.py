@@ -1,7 +1,5 @@
 """Choose the URLs at which a host reaches its member. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from urllib.parse import SplitResult, urlsplit
 

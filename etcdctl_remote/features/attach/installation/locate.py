@@ -4,8 +4,6 @@ What the host shows takes precedence. The inventory's `attach.members` chooses a
 cannot be found on the host.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from pathlib import PurePosixPath
 from urllib.parse import SplitResult, urlsplit

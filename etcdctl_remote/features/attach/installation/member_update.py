@@ -1,7 +1,5 @@
 """Build the commands with which the owner of a cluster changes a member, such as its stored peer URLs."""
 
-from __future__ import annotations
-
 import json
 import posixpath
 import shlex

@@ -1,7 +1,5 @@
 """Find where a host's former address is still used, in a cluster that we do not manage. Only reads."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Check an attached member's next start: find the obstacles that can be observed, and plan a trial start for the rest."""
 
-from __future__ import annotations
-
 import shlex
 import sys
 from collections.abc import Iterable, Iterator

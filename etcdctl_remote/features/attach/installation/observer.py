@@ -1,7 +1,5 @@
 """Observe members that we do not manage. The result is the same `ClusterState` as for our own."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import ExitStack, closing

@@ -1,7 +1,5 @@
 """Find the etcd of a platform such as k3s, whose unit does not tell etcd's settings."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Decide which attached members no task may stop, and say what their owner does instead. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

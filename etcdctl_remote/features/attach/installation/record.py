@@ -4,8 +4,6 @@ A restore changes the cluster ID, and only these IDs tie the new data to an inve
 recovery or undo) writes the file `unfinished`, and replaces it with `last` at its end. The most advanced host decides.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import asdict, dataclass, field, replace

@@ -8,8 +8,6 @@ lacks the restored keys if an earlier restore has overlooked the `wal-dir`. The 
 has, so etcd applies none twice. It is taken after the first start: it must not be older than the learner's log.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Prepare a session for a cluster that we do not manage. A host belongs to it if its data has the cluster's ID."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import closing
 from dataclasses import replace

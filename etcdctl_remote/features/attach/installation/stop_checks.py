@@ -1,7 +1,5 @@
 """Refuse attached members that cannot safely stop, get other data and start again. See `read_surroundings` for `facts`."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Find etcd's version on a host whose member does not answer. Only reads."""
 
-from __future__ import annotations
-
 import re
 
 from .... import scripts

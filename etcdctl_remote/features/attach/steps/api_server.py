@@ -1,7 +1,5 @@
 """Stop and start Kubernetes' API server on a member's host. During a restore, it would serve its stale caches."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Literal
 

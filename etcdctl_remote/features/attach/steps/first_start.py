@@ -3,8 +3,6 @@
 Without data, that tool's unit or pod might start the member as a new cluster.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from .... import scripts

@@ -6,8 +6,6 @@ A machine's own role is used only if a profile asks for it with `credential_sour
 wait for a metadata server, or backups that are written under another identity.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import ssl

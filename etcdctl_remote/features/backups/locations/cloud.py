@@ -7,8 +7,6 @@ parts behind that no listing shows; a lifecycle rule of the bucket ("incomplete 
 thread while the caller waits. A `Fleet({})`, which has no hosts, serves only as that thread pool.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import threading

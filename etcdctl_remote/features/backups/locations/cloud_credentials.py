@@ -4,8 +4,6 @@ If credentials are missing or incomplete, the library (obstore) asks the cloud's
 there is none. So we check them first, and a machine's own role is used only if the operator asks for it.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

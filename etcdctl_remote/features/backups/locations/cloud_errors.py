@@ -1,7 +1,5 @@
 """Turn the errors of an object store, or of its client library obstore, into one sentence."""
 
-from __future__ import annotations
-
 import re
 
 from ....desired.inventory.backup_locations import StoreAddress

@@ -1,7 +1,5 @@
 """Backups in a folder of this computer: a disk, a stick, a mounted share."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

@@ -1,7 +1,5 @@
 """Open the stores for an inventory's backup locations."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

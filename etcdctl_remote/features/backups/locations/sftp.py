@@ -3,8 +3,6 @@
 Keys, agent, jump hosts and known hosts come from the operator's OpenSSH configuration.
 """
 
-from __future__ import annotations
-
 import hashlib
 import posixpath
 import re

@@ -1,7 +1,5 @@
 """Where backups are stored: a folder, an SFTP server or an object store. A file gets its name only once it is complete."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from pathlib import Path

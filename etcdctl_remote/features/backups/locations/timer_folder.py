@@ -1,7 +1,5 @@
 """The backups that a host's timer has taken, as a store that is only read. The host's answers are untrusted."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Callable

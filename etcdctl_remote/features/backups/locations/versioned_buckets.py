@@ -3,8 +3,6 @@
 Hidden backups are found only in S3, and only if the credentials may list versions.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Write a new bbolt file from sorted entries. `bbolt.py` describes the format."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain, pairwise
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Find a member's files in a folder or a tar archive. Both are untrusted, and are only read."""
 
-from __future__ import annotations
-
 import lzma
 import os
 import re

@@ -3,8 +3,6 @@
 A database file has up to two *states*, the newest and the one before. A sound one is a *base* to replay the log on.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from itertools import chain

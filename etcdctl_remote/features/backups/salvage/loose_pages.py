@@ -4,8 +4,6 @@ Free pages are read too, because without the branches nothing tells them from th
 *name* is its revision, and its *message* has the key and the value. `sent` reports progress, in bytes read.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress

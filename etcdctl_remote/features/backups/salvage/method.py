@@ -1,7 +1,5 @@
 """Choose how to salvage a member, from what is sound (undamaged) in its files. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum

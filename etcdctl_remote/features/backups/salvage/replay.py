@@ -8,8 +8,6 @@ We replay instead of repairing files, because each kind of damage would need a r
 etcd. An entry that cannot be read is never skipped: later transactions could then decide differently.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import tarfile

@@ -8,8 +8,6 @@ Dangers, and what is done about them:
 - The result may serve reads, but take no writes. A temporary member is restored from it, and takes a write.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager

@@ -1,7 +1,5 @@
 """The step that takes a snapshot from a copy of a surviving member's data."""
 
-from __future__ import annotations
-
 import base64
 import re
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Steps for the timer that takes scheduled backups on a node. None of them touches the member."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from .... import scripts

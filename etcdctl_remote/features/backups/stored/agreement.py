@@ -1,7 +1,5 @@
 """Which members held the data of a backup when it was taken: a part of its manifest. Pure."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from enum import StrEnum
 

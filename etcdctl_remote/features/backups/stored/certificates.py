@@ -1,7 +1,5 @@
 """Search the backup locations for a copy of the certificate store."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 

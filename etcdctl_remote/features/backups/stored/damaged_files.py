@@ -4,8 +4,6 @@ The retention policy reads only manifests. So before anything is deleted, the fi
 checksums. A backup that differs stays, but no longer counts, and the policy decides again without it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 

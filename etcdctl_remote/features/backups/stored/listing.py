@@ -5,8 +5,6 @@ stored, and the highest number counts. So it does no harm if a store refuses to 
 *proven* if our key has signed it or our journal lists it (`Provenance`). It is preferred to all others, whatever its number.
 """
 
-from __future__ import annotations
-
 import re
 import tempfile
 from collections.abc import Collection, Iterator, Mapping, Sequence

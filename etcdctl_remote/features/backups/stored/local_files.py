@@ -1,7 +1,5 @@
 """Write a backup's files on this computer: never over another file, and with errors that say what to do."""
 
-from __future__ import annotations
-
 import errno
 import os
 import re

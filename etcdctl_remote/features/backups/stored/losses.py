@@ -3,8 +3,6 @@
 The hosts' timers apply the same rule in `templates/etcd-backup.sh.j2`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta

@@ -8,8 +8,6 @@ a `signature`. Format 3 adds `agreement` and `last_change`, and is signed if the
 stays valid; one without `agreement` is read as not compared.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The types of a manifest's values, as pydantic validates them. Pure."""
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime
 from typing import Annotated, Any

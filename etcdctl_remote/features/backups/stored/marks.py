@@ -4,8 +4,6 @@ It is no part of the manifest, which is signed. It needs no signature itself: it
 doubt, but never makes a backup count.
 """
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from enum import StrEnum

@@ -3,8 +3,6 @@
 A node's answer is untrusted. Invalid parts are left out and counted, and do not hide the other nodes.
 """
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Iterable

@@ -7,8 +7,6 @@ If the journal does not have both backups, and one has the later date and the ot
 newer. So there are two orders, and code that deletes or restores checks both.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 

@@ -4,8 +4,6 @@ Formats and snapshots are known by their first bytes, since k3s and RKE give a s
 files, such as RKE's state with its private keys, are left out. No name from an archive becomes a path.
 """
 
-from __future__ import annotations
-
 import gzip
 import tarfile
 import zipfile

@@ -4,8 +4,6 @@ Anyone who can write to a store can put a backup there that looks like ours, and
 manifest counts as ours only with one of these proofs. Each covers the whole manifest, including its files' checksums.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

@@ -4,8 +4,6 @@ etcd restores it once its SHA-256 is appended, as in a snapshot. We compute that
 file copied while etcd ran may have inconsistent pages; only the test restore shows that.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import struct

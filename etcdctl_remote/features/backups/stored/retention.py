@@ -18,8 +18,6 @@ The policy is applied to several selections of the backups, in *passes*. A backu
   number of newer backups, and these must not push out ours.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime

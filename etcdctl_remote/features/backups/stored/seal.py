@@ -3,8 +3,6 @@
 The result is an age file (https://age-encryption.org/v1): `age -d -i IDENTITY FILE` decrypts it, too.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ A *drill* is a test restore. A *place* is a backup location. Its `verdicts` are 
 with `reasons` is kept. A backup that "does not count" cannot be the `latest`, and does not satisfy `backup.max_age`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import datetime

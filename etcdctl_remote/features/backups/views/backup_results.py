@@ -1,7 +1,5 @@
 """`backup`: what was saved, what it contains, and where it is stored."""
 
-from __future__ import annotations
-
 import json
 
 from ....console.terminal.tables import Cell, Table

@@ -1,7 +1,5 @@
 """`backup.schedule --show`: the scheduled backups on each node, as a table and as a document."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import datetime
 

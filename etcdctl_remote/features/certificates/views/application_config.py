@@ -1,7 +1,5 @@
 """How an application uses its certificate: a shell command, or a section for its configuration."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from pathlib import Path

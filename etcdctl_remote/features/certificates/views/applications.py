@@ -1,7 +1,5 @@
 """Show an application's certificate: what was issued, where it is, and how to use it."""
 
-from __future__ import annotations
-
 from ....desired.inventory.model import ClusterSpec
 from ....pki.outgoing_csr import describe_subject
 from ..application_files import OPERATOR

@@ -4,8 +4,6 @@ A `Row` of the report is one certificate at one *place* (see `_LEGEND`), and `Ro
 The tables merge the places at which a certificate is in the same state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from datetime import timedelta

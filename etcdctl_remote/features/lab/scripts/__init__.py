@@ -1,7 +1,5 @@
 """Shell scripts that set up lab nodes without SSH. No task sends them to a host of an inventory."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 

@@ -1,7 +1,5 @@
 """`maintain`: its text, which is empty if no person is needed, and its document."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

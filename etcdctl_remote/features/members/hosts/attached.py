@@ -11,8 +11,6 @@ A `wal-dir` cannot be swapped in one rename with the data. For such a member, th
 the commands for the owner.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The parts of `replace-node` that differ between hosts that we manage (`ours.py`) and attached ones (`attached.py`)."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable
 from typing import Self

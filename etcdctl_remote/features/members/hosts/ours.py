@@ -1,7 +1,5 @@
 """What `replace-node` does on hosts that we manage: clear the old member's host, and install the new member."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from typing import Self

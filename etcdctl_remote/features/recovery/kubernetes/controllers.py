@@ -1,7 +1,5 @@
 """Which objects Kubernetes' controllers make and remove by themselves. Pure."""
 
-from __future__ import annotations
-
 from . import places
 from .objects import KubeObject
 

@@ -4,8 +4,6 @@ A claim's `bound_to` is the key of its volume, and a volume's that of its claim.
 read, as when it is encrypted. `writes` are the objects that the restore writes; `live` reads those in the cluster.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass

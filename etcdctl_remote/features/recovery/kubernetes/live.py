@@ -1,7 +1,5 @@
 """Look up the objects that a cluster has now. Each call asks the member again, and reads no more than it needs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """How messages name and count objects. All names come from a backup or a cluster, so they are escaped here. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterable

@@ -3,8 +3,6 @@
 A pair such as `(5, "uid")` is a field's protobuf number (k8s.io's `generated.proto`) and its JSON name. Texts stay bytes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from hashlib import sha256

@@ -3,8 +3,6 @@
 `writes` are the objects to write, `former` those of the backup, and `live` reads those in the cluster.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 

@@ -10,8 +10,6 @@ collector watches each resource separately, so it may see the ReplicaSet first. 
 remembers that the Deployment's owner was deleted, and deletes the Deployment. So such dependents come in a later *wave*.
 """
 
-from __future__ import annotations
-
 import enum
 import heapq
 from collections import defaultdict

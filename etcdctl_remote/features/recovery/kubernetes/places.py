@@ -4,8 +4,6 @@ RESOURCE is one word (`pods`), or two after `services` or a dotted API group (`e
 tells a namespace from a name: `/registry/clusterroles/shop` is not in the namespace `shop`.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from typing import NamedTuple

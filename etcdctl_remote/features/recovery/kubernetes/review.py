@@ -5,8 +5,6 @@ refuses, or leaves out what would not work. `--prefix` and `--key` promise exact
 to write whose owners are gone. A *disowned* one is live, and loses its owners because the restore changes their UIDs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 

@@ -8,8 +8,6 @@ Three things are reported, but are no failure: an object that its controller has
 current ReplicaSet; one that controllers remove routinely, such as a Pod; and a Job that is gone, as it may have ended.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Check that a backup or a revision has the wanted namespace, and is from this Kubernetes cluster."""
 
-from __future__ import annotations
-
 import difflib
 import enum
 from collections.abc import Collection

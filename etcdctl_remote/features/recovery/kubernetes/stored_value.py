@@ -4,8 +4,6 @@ A field is given by its number and its name, which Kubernetes never changes with
 untrusted: a field that is malformed, or has another type, counts as absent.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Steps of an upgrade or a downgrade that stop no member: checks, and requests to etcd."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from .... import scripts

@@ -1,7 +1,5 @@
 """The step that saves and removes the keys of etcd's v2 API."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from urllib.parse import quote

@@ -1,7 +1,5 @@
 """Find why a member is down from its unit and log alone. Each rule gives (symptom, fix), and the first match wins. Pure."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterable, Iterator
 

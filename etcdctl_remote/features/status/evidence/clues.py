@@ -1,7 +1,5 @@
 """Put the evidence on one member into lines: what systemd says, what etcd says, and what differs. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from ....desired.host import sandbox

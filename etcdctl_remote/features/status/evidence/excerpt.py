@@ -1,7 +1,5 @@
 """Select the messages of systemd and etcd that `status` shows from a member's last start. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass

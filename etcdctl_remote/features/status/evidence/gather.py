@@ -1,7 +1,5 @@
 """Read what may explain why a member does not serve: its log, its unit, and the paths that the log names. Only reads."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

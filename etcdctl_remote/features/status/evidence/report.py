@@ -1,7 +1,5 @@
 """Give `status` the evidence (what systemd, etcd's log and the settings say) on members that do not serve. Only observes."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 

@@ -1,7 +1,5 @@
 """The fix for a member that fails for no known cause: undo what has changed on it since it last served. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence, Set
 from fnmatch import fnmatchcase
 from posixpath import basename

@@ -1,7 +1,5 @@
 """The options of a member's unit: which are shown, which systemd's messages concern, and which differ. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass

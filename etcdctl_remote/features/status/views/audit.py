@@ -1,7 +1,5 @@
 """`audit`: read the journal beside the inventory, and show the list of runs, or what one run did."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import islice

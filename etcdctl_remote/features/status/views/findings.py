@@ -1,7 +1,5 @@
 """The findings of `status`, each as a block: the problem, the evidence, and the fix."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """`health`: its text and its document."""
 
-from __future__ import annotations
-
 from ....console.terminal.tables import Cell, Table
 from ....observed.health import EndpointHealth, HealthReport
 from ....values.codes import code_of

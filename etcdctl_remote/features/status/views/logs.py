@@ -1,7 +1,5 @@
 """`logs`: merge the journals of several nodes in time order, and show them."""
 
-from __future__ import annotations
-
 import heapq
 import queue
 import re

@@ -1,7 +1,5 @@
 """`may`: whether the safety check (the *gate*) allows an action, such as restarting a node; as text and as a document."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ....console.terminal.tables import Cell, Table

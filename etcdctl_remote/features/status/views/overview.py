@@ -1,7 +1,5 @@
 """`overview`: one row for each cluster, printed as soon as the cluster has answered."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path

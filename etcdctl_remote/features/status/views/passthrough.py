@@ -1,7 +1,5 @@
 """Pass on a remote program's output as it arrives: unchanged to a file or pipe, cleaned on a terminal."""
 
-from __future__ import annotations
-
 import codecs
 from collections.abc import Callable
 from typing import TextIO

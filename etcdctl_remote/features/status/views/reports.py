@@ -1,7 +1,5 @@
 """`status` and `check`: their text and their documents."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import replace

@@ -3,8 +3,6 @@
 A `Share` is the space of one key or one prefix: `live` bytes for the current values, and `history` for older revisions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 

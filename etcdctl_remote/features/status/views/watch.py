@@ -1,7 +1,5 @@
 """`status --watch`: one screen that is redrawn, or in a pipe one line for each change."""
 
-from __future__ import annotations
-
 import os
 import select
 import shutil

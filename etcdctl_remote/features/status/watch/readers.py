@@ -1,7 +1,5 @@
 """Read the members for `status --watch`. Each node's thread asks its member each second, and reconnects as needed."""
 
-from __future__ import annotations
-
 import math
 import threading
 import time

@@ -1,7 +1,5 @@
 """Turn the members' readings into the view of `status --watch`: a row for each, the cluster's state, and what changed."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Start the threads of `status --watch`, which read the members and the backups. The caller calls `Watch.advance`."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence

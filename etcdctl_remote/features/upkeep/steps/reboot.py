@@ -1,7 +1,5 @@
 """The steps of a host's maintenance: stop its member, run the operator's command, reboot."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from contextlib import suppress

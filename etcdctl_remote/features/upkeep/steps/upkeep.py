@@ -1,7 +1,5 @@
 """Steps that free space in a database, and make a cluster writable again. Each may run twice."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import closing
 from dataclasses import dataclass

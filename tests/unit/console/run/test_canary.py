@@ -1,7 +1,5 @@
 """The canary's report as text. The canary writes keys during a task, to measure what applications experience."""
 
-from __future__ import annotations
-
 import json
 from contextlib import nullcontext
 from dataclasses import replace

@@ -4,8 +4,6 @@ A copy is a member's data or a backup; a timer backup is one that a node has mad
 copies. Those of one history continue each other, so only they can be compared by revision.
 """
 
-from __future__ import annotations
-
 from etcdctl_remote.console.run.copies import copies_document, copies_table
 from etcdctl_remote.observed.data.copies import rank
 from tests.unit.observed.data_copies import backup, member, timer_backup

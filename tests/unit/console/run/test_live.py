@@ -6,8 +6,6 @@
 to be a terminal.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import pty

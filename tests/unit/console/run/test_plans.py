@@ -4,8 +4,6 @@ With `diffs=False`, a plan is in its short form, as at the question before a run
 terminal. There, a stage that repeats an earlier one for another host is folded into one line.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from etcdctl_remote.console.run import plans

@@ -4,8 +4,6 @@
 that it is called with. Its second argument gives the timestamps, and its third the clock for intervals.
 """
 
-from __future__ import annotations
-
 import threading
 from datetime import UTC, datetime
 

@@ -4,8 +4,6 @@
 to be a terminal. `output.result` takes a result twice: as text, and as the document for JSON.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import subprocess

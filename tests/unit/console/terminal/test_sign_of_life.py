@@ -3,8 +3,6 @@
 That line is the sign. It appears after QUIET_SECONDS without output, and is redrawn every TICK_SECONDS.
 """
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

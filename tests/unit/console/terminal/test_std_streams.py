@@ -4,8 +4,6 @@ PROGRAM starts our own program, and CHECKOUT starts Invoke on this repository. /
 closes a stream.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -4,8 +4,6 @@ An *advisory* is a known bug or vulnerability of etcd. For each minor version it
 affected patch) and the first fixed patch. A *hit* is an advisory that affects the release of some node.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.desired.etcd import advisories, advisory_table, versions

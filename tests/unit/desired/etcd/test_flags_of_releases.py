@@ -4,8 +4,6 @@ The table is desired/etcd/flags.json, which says which releases have each flag. 
 the inventory's `settings` may not contain.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

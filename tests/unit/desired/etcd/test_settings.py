@@ -6,8 +6,6 @@ in an old release, and `x` or a feature gate in a newer one. A *managed* flag (`
 not set.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.desired.etcd import settings, versions

@@ -4,8 +4,6 @@ For example, `experimental-corrupt-check-time` of 3.5 is `corrupt-check-time` in
 entries of the one flag `feature-gates`. `settings.check` returns the mistakes, so a non-empty result is a refusal.
 """
 
-from __future__ import annotations
-
 from itertools import product
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 A *line* is a minor version, such as "3.5". A release is accepted if its line is known, whatever its patch.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.desired.etcd import versions

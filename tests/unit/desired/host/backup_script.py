@@ -1,7 +1,5 @@
 """Run the nodes' backup script, or only its functions, in real shells."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ A backup is a `.db` file with a *manifest*, `.db.json`. Most tests load only the
 set the variables that these read, and call one of them.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

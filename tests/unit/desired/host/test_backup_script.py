@@ -5,8 +5,6 @@ A *firing* is the number of the timer's run. The tests load only the script's fu
 variables that these read, and call one of them.
 """
 
-from __future__ import annotations
-
 import itertools
 import subprocess
 from collections import Counter

@@ -5,8 +5,6 @@ is one set of certificates and keys, in a directory that is named by their hash.
 such a set, with another content for server.crt.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

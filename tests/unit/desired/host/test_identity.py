@@ -4,8 +4,6 @@ etcd derives a first member's ID from its peer URLs and the cluster token, and t
 `Identity` is the JSON file on a host that records both. It is also called the *marker*, after the link to it.
 """
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

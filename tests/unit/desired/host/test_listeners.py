@@ -4,8 +4,6 @@
 advertise. In `listen`, the word `address` stands for the address of the node.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.desired.host.build_host_spec import Membership, flags

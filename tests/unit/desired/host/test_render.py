@@ -5,8 +5,6 @@ The *marker* is the link /etc/etcd/member, which says that the member has run. T
 marker exists and the write-ahead log does not.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

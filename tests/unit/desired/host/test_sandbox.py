@@ -6,8 +6,6 @@ A message may begin with the position of the mistake: "5:12" is line 5, column 1
 a valid inventory of three nodes, so `extra` starts on line 5.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.desired.host import sandbox, service

@@ -4,8 +4,6 @@
 schedule on a host, so `schedule.read` parses its variables, and returns None unless all are valid.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

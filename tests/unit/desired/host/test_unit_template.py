@@ -1,7 +1,5 @@
 """An edit of the unit's template restarts the members if it matters, and must keep the guard."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -5,8 +5,6 @@ would. If the unit still has the same keys, the text has added no line. The *mar
 names its member (`Identity`).
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 import subprocess

@@ -1,7 +1,5 @@
 """An inventory file for the tests that edit one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

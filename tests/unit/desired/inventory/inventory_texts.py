@@ -1,7 +1,5 @@
 """Build the text of a small inventory, and list the addresses that were read from one."""
 
-from __future__ import annotations
-
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 
 HEAD = 'cluster: demo\nversion: "3.6.18"\n'

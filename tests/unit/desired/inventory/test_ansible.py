@@ -4,8 +4,6 @@ Users may pass Ansible's inventory with `-i` by mistake. The error then advises 
 create one of our inventories from the same hosts. `run` runs the real program.
 """
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

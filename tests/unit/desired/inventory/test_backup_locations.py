@@ -4,8 +4,6 @@ A location is a local folder, or the URL of a store: SFTP, S3, Google Cloud Stor
 has the scheme, the server or bucket, and the path. `check_location` returns valid text unchanged.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.desired.inventory.backup_locations import (

@@ -4,8 +4,6 @@ A *client* is an application that uses etcd. It gets a set of files on its `host
 certificate, a key, and settings for its `kind`. The set's name is derived from its content.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.errors import Problem

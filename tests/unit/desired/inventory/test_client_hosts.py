@@ -4,8 +4,6 @@ A client's `hosts` may name a node, and then use that node's address and SSH log
 node, it must copy both into the client's entry.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.desired.inventory import editing, reader

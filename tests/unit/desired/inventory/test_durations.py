@@ -1,7 +1,5 @@
 """Durations in flags, such as `--within 30d`: `parse_duration` reads them, and `duration` writes them."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -4,8 +4,6 @@ Each function of `editing` returns whether it changed the file. With `trial=True
 work. The first tests let Hypothesis draw the layout of the file, and follow each comment by its tag.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Callable

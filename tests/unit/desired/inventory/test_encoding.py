@@ -3,8 +3,6 @@
 For example, an operator gives a backup where an inventory or a key is expected. It must not be read into memory.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """An inventory with an example address is refused when it is read, so no task can connect to that address."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

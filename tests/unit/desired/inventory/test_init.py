@@ -3,8 +3,6 @@
 The *example* is docs/every-key.yaml. It shows alternative keys as comments.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

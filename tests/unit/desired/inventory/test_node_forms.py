@@ -3,8 +3,6 @@
 `ip` is another name for `address`. An expected message begins with LINE:COLUMN, and `nodes:` is on line 3.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

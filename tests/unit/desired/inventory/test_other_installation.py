@@ -4,8 +4,6 @@ The hosts have an etcd that somebody else installed, and that does not work. The
 etcd and repair it, or write a managed inventory with `init` and run `deploy --replace`.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from dataclasses import replace

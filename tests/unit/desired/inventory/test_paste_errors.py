@@ -3,8 +3,6 @@
 Most tests damage the valid inventory `GOOD` by replacing the text `old` with `new`.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

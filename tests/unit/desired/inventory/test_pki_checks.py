@@ -4,8 +4,6 @@ Either our own CA signs, whose key `ca_key` may encrypt with a passphrase or wit
 one is reached through a `command` or a `folder` of requests, and `trust` and `peer_trust` name its certificates.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

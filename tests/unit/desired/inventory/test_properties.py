@@ -1,7 +1,5 @@
 """Any text gives a ClusterSpec or a UsageError, and a valid inventory is read back unchanged."""
 
-from __future__ import annotations
-
 from ipaddress import IPv4Address, IPv6Address
 from pathlib import Path
 from typing import Any

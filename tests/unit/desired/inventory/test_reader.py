@@ -1,7 +1,5 @@
 """What a valid inventory means: its defaults, its overrides and its warnings."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from pathlib import Path
 

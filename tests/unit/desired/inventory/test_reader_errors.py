@@ -3,8 +3,6 @@
 An expected error is the start of a message, after LINE:COLUMN. The faulty text is usually the first line of the file.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

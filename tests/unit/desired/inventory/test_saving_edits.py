@@ -3,8 +3,6 @@
 With `trial=True`, a function of `editing` only checks that the edit would work.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """How `backup.schedule` is read and edited."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`SshTarget` parses and prints `[USER@]HOST[:PORT]`, the form in which a flag names a host."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.desired.inventory.ssh_target import SshTarget

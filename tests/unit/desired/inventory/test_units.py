@@ -1,7 +1,5 @@
 """A size, duration or number with a unit or in quotes means the same as the plain number."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """`git add -A` stages no key, password or snapshot."""
 
-from __future__ import annotations
-
 import subprocess
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """Which address a node binds if the inventory gives only its DNS name."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

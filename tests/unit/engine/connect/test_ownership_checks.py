@@ -5,8 +5,6 @@ file on a host that names its member and cluster. A session that is returned unc
 skipped.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path

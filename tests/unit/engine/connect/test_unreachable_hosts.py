@@ -1,7 +1,5 @@
 """A task needs every host, but n3 is unreachable. The error advises the command that replaces or removes n3."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -5,8 +5,6 @@ records in two files: the unfinished run, and the last finished one. A run lists
 each restore adds one.
 """
 
-from __future__ import annotations
-
 import base64
 from dataclasses import replace
 from pathlib import Path

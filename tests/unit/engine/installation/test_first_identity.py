@@ -5,8 +5,6 @@ moved aside. The `sudo` command for that is advised only if its files can be rea
 API. etcd's own count of keys covers only v3.
 """
 
-from __future__ import annotations
-
 from urllib.parse import urlsplit
 
 import pytest

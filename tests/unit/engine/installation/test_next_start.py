@@ -4,8 +4,6 @@ An *attached* member was installed by somebody else, its owner. `overrides` list
 start dangerous. An `Operator` runs whole tasks on a simulated cluster, which has the keys "first" and "second".
 """
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -5,8 +5,6 @@ temporary etcd as a learner in a new folder, fetch a snapshot as its database, m
 ones in their place.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 from urllib.parse import urlsplit

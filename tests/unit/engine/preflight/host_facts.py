@@ -1,7 +1,5 @@
 """A cluster, its certificates and hosts that are in good order, for the tests of the preflight."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import cache

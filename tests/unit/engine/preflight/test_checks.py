@@ -1,7 +1,5 @@
 """Which checks can forbid a deploy, and which of them look at the network."""
 
-from __future__ import annotations
-
 import re
 import threading
 from collections.abc import Iterator

@@ -4,8 +4,6 @@
 the script on this machine. *Foreign* means not installed or started by us.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """What the script that collects a host's facts finds on this machine."""
 
-from __future__ import annotations
-
 import os
 import pwd
 import shutil

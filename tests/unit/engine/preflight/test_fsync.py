@@ -1,7 +1,5 @@
 """The fsync probe: parsing dd's output, judging it, and cleaning up."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -4,8 +4,6 @@ A test changes the `Facts` of a good host, and reads the findings. `fresh_facts(
 `deployed_facts()` one with a running member. The cluster's name is `pre`, and its certificates were issued at `NOW`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from datetime import timedelta

@@ -4,8 +4,6 @@ etcd's tuning guide asks for a heartbeat interval of 0.5 to 1.5 round trips, and
 The defaults are 100 ms and 1000 ms. The check allows for a measurement that is off by a tenth.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from ipaddress import ip_address
 

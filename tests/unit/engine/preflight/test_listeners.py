@@ -4,8 +4,6 @@ To test the network before etcd runs, the preflight listens on etcd's ports itse
 first deploy, and `deployed_facts()` one on which our etcd listens at 10.226.82.11.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 

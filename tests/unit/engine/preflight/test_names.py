@@ -1,7 +1,5 @@
 """How each host resolves the names that members advertise."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ needrestart restarts services after apt has updated their libraries. Its setting
 `a` restarts automatically, `i` asks, and `l` only lists.
 """
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

@@ -6,8 +6,6 @@ A `Trial` is one connection with its outcome: `tls` if the handshake succeeded, 
 sees a peer connect. etcd rejects a peer whose certificate lacks it.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Packages that would take over etcd on a host are found by their scripts, and the advised removal is safe."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The check that the release is available gives one finding, for this computer."""
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import replace
 from pathlib import Path

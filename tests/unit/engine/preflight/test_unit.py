@@ -1,7 +1,5 @@
 """The unit is linted on its host before a deploy: on which nodes, and how the output is read."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from dataclasses import dataclass, field, replace

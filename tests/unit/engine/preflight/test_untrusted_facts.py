@@ -3,8 +3,6 @@
 The script's output consists of sections, each of which begins with a line `@@NAME`. `GOOD` is a real, recorded output.
 """
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 

@@ -1,7 +1,5 @@
 """Mirrors of one release on loopback, and an empty cache to download into."""
 
-from __future__ import annotations
-
 import datetime
 import ipaddress
 import ssl

@@ -1,7 +1,5 @@
 """Describe the release that a loopback mirror serves."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -4,8 +4,6 @@ The archive has the file name `NAME`, the bytes `CONTENT` (1.2 MiB) and the SHA-
 inventory has it; otherwise it comes from the mirror's SHA256SUMS. A mirror's `asked` lists the requested files.
 """
 
-from __future__ import annotations
-
 import hashlib
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """An archive that is on this computer already is used in place, and never unverified."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

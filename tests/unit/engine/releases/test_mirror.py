@@ -1,7 +1,5 @@
 """A mirror's login goes only to that mirror: to no other host, no screen and no file."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Fake members that answer the canary as etcd's JSON gateway does, with the faults that a test sets."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Set up what a deploy refuses, and catch the refusal."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -4,8 +4,6 @@ A stage's gate *allows* certain risks, such as a restart that leaves no spare me
 run, such as the rollback of a failed upgrade, may allow only those that the operator confirmed at the start.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

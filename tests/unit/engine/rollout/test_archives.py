@@ -3,8 +3,6 @@
 An archive is etcd's release tarball. It comes from a mirror, or from the local file that `release.archive` names.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

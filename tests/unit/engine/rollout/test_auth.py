@@ -8,8 +8,6 @@ ID from its answer to `member list`. The *marker* is the file on a host which sa
 which IDs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 from pathlib import Path

@@ -5,8 +5,6 @@ Its keys belong to one lease, which it revokes at the end. Its `report` counts a
 be checked. The canary runs in threads, so the tests wait for its progress.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from functools import partial

@@ -4,8 +4,6 @@ Our unit puts a *digest* of its configuration into etcd's environment. If a runn
 systemd drop-ins has probably cleared `Environment=`. `digest_cleared` names such hosts.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -8,8 +8,6 @@ first start leaves it. To *reset* such a member is to stop it, move those files 
 `first_stage_done` gives a world in which etcd is installed and has never started.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

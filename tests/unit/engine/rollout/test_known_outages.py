@@ -20,8 +20,6 @@ The *gate* is the safety check before a step that disturbs a member, and a *perm
 A *world* simulates the cluster: `roster` is its member list, and `enlist` adds a member to that list.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace

@@ -5,8 +5,6 @@ false. Its `roster` is the member list, and `fewest_serving` the fewest members 
 The step `MoveMember` updates the peer URL of its `target` in the member list, with etcdctl on its `host`.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -6,8 +6,6 @@ That record is the *note*, a file that the task writes before it changes the mem
 `by=""` the new member gets the same host.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -7,8 +7,6 @@ The *marker* is the file on a host which says that its member has run, and with 
 `--initial-cluster-state=existing`, and overrides that with `new` only while there is no marker.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections.abc import Callable, Collection, Sequence

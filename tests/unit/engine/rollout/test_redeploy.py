@@ -7,8 +7,6 @@ In a host's state, `endpoint=None` and `members=None` mean that the member does 
 the configuration, which the unit puts into etcd's environment.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path

@@ -4,8 +4,6 @@ The error says "inventory.yaml:5" because n1, n2 and n3 are on lines 4, 5 and 6 
 of the task `members`, and `find` looks up the member for a task's `--name`.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -8,8 +8,6 @@ old data is moved aside. `with_rebuild_parts` adds the work that an interrupted 
 clients, to the `TaskPolicy` of the task that ends it. `START` is the policy of `start`.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

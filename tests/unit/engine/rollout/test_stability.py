@@ -4,8 +4,6 @@ Each test replays a list of states, one for each observation. `observe_stable` t
 number of states that are left over shows where it stopped. To be *awaited* is to count as transient.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path

@@ -5,8 +5,6 @@ certificates in the store, and a *leaf* is one that is not a CA. On a host, each
 below /etc/etcd/pki. To *switch* is to write a new directory and point the link `current` at it.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

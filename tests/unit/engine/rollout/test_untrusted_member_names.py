@@ -6,8 +6,6 @@ Hypothesis draws hostile texts from `untrusted_input`. `result_or_refusal` retur
 message, of which one is missing. A `CannedHost` answers each command, named by its description, with a fixed result.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

@@ -3,8 +3,6 @@
 `make_deployment` gives a simulated cluster of n1 to n3. Its `starts()` tells how often each member was started.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.engine.rollout.desired_state import DesiredState

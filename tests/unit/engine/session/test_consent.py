@@ -4,8 +4,6 @@
 comes from circumstances needs a person, or its code. `unattended_consent` is a run with `--yes` and without a terminal.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 

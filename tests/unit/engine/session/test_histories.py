@@ -3,8 +3,6 @@
 In most tests a recovery has gone on with n1 alone, under a new id. n2 and n3 have the old history.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -4,8 +4,6 @@ The clock counts as wrong if most nodes disagree with it. A *deployment* is a si
 certificate store. Its `rotate` runs `rotate-certs`, and `FORCED` renews every certificate.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -5,8 +5,6 @@ earlier observation by asking only the members. It returns None if the hosts mus
 a cheap summary, such as the unit's state and process ID, which shows whether anything happened there.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

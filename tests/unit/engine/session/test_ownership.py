@@ -5,8 +5,6 @@ file*, which has those IDs. If either is lost, `with_lost_markers` fills in the 
 and member ID in the write-ahead log. It does so only if those IDs are this node's own.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path

@@ -4,8 +4,6 @@ A `CannedHost` answers each command, named by its description, with a fixed resu
 commands in `asked`. The script that observes a host prints sections that begin with `@@NAME`.
 """
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
 from pathlib import Path

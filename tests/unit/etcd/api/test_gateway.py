@@ -3,8 +3,6 @@
 The `Gateway` derives it from how fast the member has been. The test replaces the clock and the network.
 """
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

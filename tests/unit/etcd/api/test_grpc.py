@@ -3,8 +3,6 @@
 A member has 10 s to answer. A whole call may take 15 s, and one more second for every 8000 bytes that it transfers.
 """
 
-from __future__ import annotations
-
 import struct
 
 import hpack

@@ -4,8 +4,6 @@
 call, by which `encode` and `decode` translate between names and numbers.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from hypothesis import given

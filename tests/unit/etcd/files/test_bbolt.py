@@ -5,8 +5,6 @@ and a leaf entry to a key and its value. `database()` is a valid empty file, who
 `tests/contract/test_keys.py` reads real files.
 """
 
-from __future__ import annotations
-
 import struct
 
 import pytest

@@ -6,8 +6,6 @@
 the last entry's term and index, the last raft state, and the offset (`end`) and checksum after the last valid record.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 import subprocess

@@ -1,7 +1,5 @@
 """Foreign installations as `adopt` finds them, without hosts."""
 
-from __future__ import annotations
-
 import base64
 from dataclasses import replace
 from pathlib import Path

@@ -4,8 +4,6 @@
 dashes. `cluster_of` returns the inventory that `adopt` would write for such members.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

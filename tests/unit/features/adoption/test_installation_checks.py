@@ -4,8 +4,6 @@
 that `adopt` would write for it.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

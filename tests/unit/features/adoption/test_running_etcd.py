@@ -5,8 +5,6 @@ output of `systemctl show`, `words` the command line, `runtime` Go's variables, 
 container.
 """
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -8,8 +8,6 @@ calls of all fakes. `host.run(script, *arguments)` returns the exit code, stdout
 texts in the script. The head of each file in `etcdctl_remote/scripts/` explains its arguments.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

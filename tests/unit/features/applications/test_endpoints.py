@@ -4,8 +4,6 @@ The application runs on db1 (10.0.0.21), and the only member is n1 (10.0.0.1). A
 otherwise it is only a warning.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -4,8 +4,6 @@
 or process from which it is known, and its `view` translates its paths to those of the host.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import subprocess

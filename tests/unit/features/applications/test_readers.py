@@ -1,7 +1,5 @@
 """What Patroni's and the API server's settings say about etcd. The files are real, and read by the real scripts."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -4,8 +4,6 @@
 the JSON gateway, and v2.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -3,8 +3,6 @@
 The script runs etcd in the folder `PREPARED` of the data directory, and stops it once its log says that it is ready.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 

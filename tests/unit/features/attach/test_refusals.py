@@ -4,8 +4,6 @@ The tests cover, in this order: mistakes in the inventory, tasks that are not al
 outlast kubelet's patience, and a member's key that is also a CA's.
 """
 
-from __future__ import annotations
-
 import base64
 from dataclasses import replace
 from datetime import UTC, datetime

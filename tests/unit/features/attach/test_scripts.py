@@ -4,8 +4,6 @@ They run on this machine, among fake programs. The head of each file in `etcdctl
 arguments; an empty argument means that there is no such thing, for example no unit.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import subprocess

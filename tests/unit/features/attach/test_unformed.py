@@ -4,8 +4,6 @@ The hosts h1 to h3 should run the members n1 to n3. Where the flags do not tell 
 uses the host's own name.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 from urllib.parse import urlsplit

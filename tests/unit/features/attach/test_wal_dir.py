@@ -1,7 +1,5 @@
 """A `wal-dir` that was added while the log stayed in the data directory."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
 from urllib.parse import urlsplit

@@ -1,7 +1,5 @@
 """Passwords go through a member of 3.4 while there is one, also if etcd's auth does not let us ask for the versions."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from unittest import mock

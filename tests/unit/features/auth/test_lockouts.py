@@ -1,7 +1,5 @@
 """Turning auth on is a danger for the certificates from `certs.issue` that would have no user."""
 
-from __future__ import annotations
-
 from tests import exit_codes
 from tests.simulation.accounts import accounts_in
 from tests.simulation.endings import deployed_site

@@ -1,7 +1,5 @@
 """Backups in a folder, with the size and checksums that their manifests state."""
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import replace
 from pathlib import Path

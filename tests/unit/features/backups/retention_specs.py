@@ -1,7 +1,5 @@
 """An inventory that says only how many backups to keep."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdctl_remote.desired.inventory.model import BackupSpec, ClusterSpec, KeepSpec, Version

@@ -5,8 +5,6 @@ the journal and the backups' manifests record them. An *accepted* baseline, such
 ones, and only that ends a recorded fall.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

@@ -6,8 +6,6 @@ says why its origin is not proven. The fixture `signer` gives the cluster its si
 its value.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

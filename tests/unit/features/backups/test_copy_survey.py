@@ -8,8 +8,6 @@ database. A ROLLED_BACK member has 4 writes and runs again.
 taken from one member while there was no quorum. `advised_command` is the first task that `status` advises.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial

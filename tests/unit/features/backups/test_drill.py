@@ -4,8 +4,6 @@ This is the *drill*. It compares the number of keys and etcd's HashKV at the sna
 that hash, so the member and the restored copy must be compacted alike. `Drill.said` is the drill's remark.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace

@@ -5,8 +5,6 @@ the cluster demo, taken at `NOW`, that has passed its test restore; `drilled=Fal
 backup's `pki` is the archive of certificates beside it. `seal` encrypts a file with age.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

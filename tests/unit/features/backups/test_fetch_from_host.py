@@ -4,8 +4,6 @@ A *host copy* is data that stays on a node: a timer's backup, or a moved-aside d
 fetches `n1:NAME` from a host whose files are in `tmp_path`.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -3,8 +3,6 @@
 A *mark* is a file beside a backup. `cron` takes backups an hour apart, and prunes with the smallest policy after each.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from dataclasses import replace

@@ -5,8 +5,6 @@ A *store* is a backup location. `manifest()` describes a backup that is *drilled
 backup. `KEEP_ONE` keeps only the last backup, but a prune always keeps the newest drilled one too.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ The data directory is `etcd`, and `log` is the separate directory of the write-a
 beside them (`etcd.DATE`), or in them (`etcd/moved-aside.DATE`).
 """
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -8,8 +8,6 @@ many tests begin with `operator.status()`.
 `advised_command` is the first task that `status` advises, and `world.holds()` lists the keys in each host's data.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import contextmanager
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """etcd's programs are unpacked on this computer either completely or not at all."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import os

@@ -4,8 +4,6 @@ The *drill* is the test restore. Both need room on this computer's disk; `ROOM` 
 database.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from dataclasses import replace

@@ -4,8 +4,6 @@ A *store* is a backup location, and the *drill* is the test restore. n1 is the l
 unless a test says otherwise. A backup *counts* if it may be taken as `latest`.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import subprocess

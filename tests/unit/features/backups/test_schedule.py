@@ -4,8 +4,6 @@ The nodes take turns at the backup. `desired` is the inventory with its certific
 `run` executes a plan on them. An empty plan is false.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`backup.schedule` in the inventory, through the real tasks on simulated hosts."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import timedelta
 

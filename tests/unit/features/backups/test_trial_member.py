@@ -4,8 +4,6 @@ A `CannedHost` gives fixed answers, and a `LocalHost` runs the scripts on this m
 `asked`. The mark `runs` names the scripts that a test executes.
 """
 
-from __future__ import annotations
-
 import shlex
 import shutil
 import signal

@@ -3,8 +3,6 @@
 `data/unsigned.*` was written by such a release, with a snapshot of 544 bytes; only names and dates were changed.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from datetime import UTC, datetime

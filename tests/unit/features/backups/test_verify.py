@@ -4,8 +4,6 @@ A *drill* is a test restore. A manifest lists its drills, and is `drilled` if th
 that passed. `doubt` says why a backup's origin is not proven.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """A damaged or misdated manifest is reported. The other backups still count, and no task fails because of it."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

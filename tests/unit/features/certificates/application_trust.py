@@ -1,7 +1,5 @@
 """Compare an application's certificate files with those of the members."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdctl_remote.pki import chain

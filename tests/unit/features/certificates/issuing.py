@@ -1,7 +1,5 @@
 """What the tests of certificates for applications start from."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Set up a revocation: a saved store, client certificates, and ports that refuse them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Create a certificate store with any signer, and issue and try an application's certificate."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path

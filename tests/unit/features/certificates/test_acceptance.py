@@ -4,8 +4,6 @@
 inconclusive. The port is a thread with real TLS, and a `Behave` function says what it does after the handshake.
 """
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 `issue` makes a new certificate, and `export` writes an existing one. Both write the CA, certificate and key into `out`.
 """
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
 from datetime import UTC, datetime

@@ -7,8 +7,6 @@ before state 2, and a new certificate before state 3. `before-leaves` and `befor
 `ca_state` is None once no replacement is under way. A `Person` answers the questions; without one there is no terminal.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

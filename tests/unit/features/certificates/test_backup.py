@@ -5,8 +5,6 @@ The *store* is the folder with a cluster's CAs and certificates. A *generation* 
 is empty if there was nothing to do.
 """
 
-from __future__ import annotations
-
 import errno
 import io
 import itertools

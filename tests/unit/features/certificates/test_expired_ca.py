@@ -5,8 +5,6 @@ their plan, which is false if it is empty. `world.done` lists the steps that hav
 starts. `assert_converged` checks that nothing is left to do. A *leaf* is a node's certificate.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.errors import Refused, UsageError

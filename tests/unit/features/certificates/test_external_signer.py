@@ -4,8 +4,6 @@ It signs either through a command, or through a folder: the task writes requests
 the certificates. The register is the store's list of the certificates that were issued to applications.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path

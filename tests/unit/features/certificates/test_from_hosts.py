@@ -8,8 +8,6 @@ one; `before-drop` pauses before that.
 all the nodes' certificates.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 from base64 import b64encode

@@ -5,8 +5,6 @@
 `openssl.CA` is the text of a CA's usual extensions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

@@ -3,8 +3,6 @@
 `source="f"` is the name of the request's file, with which error messages begin.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -5,8 +5,6 @@ node. `judge` makes one row for each certificate in each *place*: "laptop" (the 
 port serves). `BORN` is the time at which all certificates were issued.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

@@ -5,8 +5,6 @@ to applications. `issue` makes a new one, and `export` writes an existing one; w
 is a task's JSON.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import subprocess

@@ -3,8 +3,6 @@
 `issue` makes a new certificate, and `export` writes an existing one. The *store* is the folder with the cluster's CAs.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -5,8 +5,6 @@ files). A leaf is a node's server, peer or client certificate. The register is t
 were issued to applications.
 """
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Iterator
 from dataclasses import dataclass, replace

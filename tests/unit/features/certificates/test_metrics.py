@@ -3,8 +3,6 @@
 The reports are about three nodes whose certificates were issued at the time `BORN`, for 365 days.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from datetime import timedelta

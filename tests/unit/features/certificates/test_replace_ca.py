@@ -9,8 +9,6 @@ due or not. `world.done` lists the steps that have run. `steps_until_kill` is th
 the task is killed, which raises `Crash`.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

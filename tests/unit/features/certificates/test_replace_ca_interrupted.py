@@ -9,8 +9,6 @@ after state 2.
 steps that still run before the task is killed, which raises `Crash`. `rotate(back=True)` is the rollback.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import pytest

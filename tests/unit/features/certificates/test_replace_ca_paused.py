@@ -8,8 +8,6 @@ CA. A leaf is a node's server, peer or client certificate. `pause="before-leaves
 due or not. A plan without steps is false.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -4,8 +4,6 @@ The check connects to each member over gRPC (`h2`) and over HTTP (`http/1.1`). T
 here. `accepted=None` means that a probe had no clear result. `issue_client` issues a certificate named `app`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple

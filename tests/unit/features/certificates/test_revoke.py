@@ -7,8 +7,6 @@ to be revoked. A plan without steps is false.
 Each port has its own revocation list. Every new list restarts the members.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 from functools import partial

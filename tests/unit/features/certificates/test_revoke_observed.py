@@ -8,8 +8,6 @@ is false.
 has tried.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable
 from dataclasses import replace

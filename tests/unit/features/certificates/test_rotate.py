@@ -6,8 +6,6 @@ certificate store. `rotate()` renews the leaves that are in the last third of th
 `steps_until_kill` is the number of steps that still run before the task is killed, which raises `Crash`.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

@@ -6,8 +6,6 @@ certificate store. `rotate(FORCED)` renews every leaf, due or not. `rotate(Due()
 `failed` set has crashed, rather than been stopped.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -4,8 +4,6 @@ A leaf is a node's server, peer or client certificate. `make_deployment` gives a
 certificate store. `rotate(FORCED)` renews every leaf, due or not. `world.done` lists the steps that have run.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -4,8 +4,6 @@ A sealed key is a CA key that is stored encrypted. The register is the store's l
 to applications. `export` without a name writes the operator's own certificate.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

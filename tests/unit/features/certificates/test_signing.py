@@ -5,8 +5,6 @@ A sealed key is a CA key that is stored encrypted, here with age. An identity is
 A plan without steps is false.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pyrage

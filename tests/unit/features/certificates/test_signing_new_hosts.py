@@ -4,8 +4,6 @@ The CA key is sealed (stored encrypted), so a plan is made with placeholder cert
 must replace them by signed ones before it writes to the hosts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -4,8 +4,6 @@ The store records which cluster it belongs to: by a random token, which is also 
 cluster's ID once it has served. A plan without steps is false.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import UTC, datetime

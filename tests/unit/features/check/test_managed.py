@@ -1,7 +1,5 @@
 """What `check` says before it has seen a host."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from etcdctl_remote.desired.inventory import reader

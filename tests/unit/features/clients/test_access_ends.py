@@ -3,8 +3,6 @@
 The site has the clients `pg` on db1 and `billing` on app1.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 import pyrage

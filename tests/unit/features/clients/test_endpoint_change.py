@@ -4,8 +4,6 @@ Patroni reads the member list when its member has started, and then at an interv
 as long as its own, or for longer than the interval.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.clients.endpoint_change import seconds_until_others_known

@@ -1,7 +1,5 @@
 """A script that deploys an edited inventory takes no access away, and opens none, unless it allows that."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests import exit_codes

@@ -6,8 +6,6 @@ Patroni, which uses etcd's JSON gateway and so needs a password; `app` logs in b
 inventory.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Before a member hashes its data, scripts find out how much memory and CPU it has, and read its database into the cache."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

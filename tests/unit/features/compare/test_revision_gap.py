@@ -4,8 +4,6 @@ A member may be behind for a moment, so those below the highest revision are ask
 that one is still behind.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Edit the inventory of a simulated site, and apply it as a CI job does."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """A simulated cluster for the tests of a whole deploy."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.releases import first_backup

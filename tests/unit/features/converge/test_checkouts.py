@@ -1,7 +1,5 @@
 """A deploy of members or versions from new checkouts, whose commit may be outdated or revert one that failed."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.simulation.endings import deployed_site

@@ -1,7 +1,5 @@
 """`deploy` makes a simulated cluster match the whole inventory, with one question, and never edits that file."""
 
-from __future__ import annotations
-
 import os
 import re
 

@@ -1,7 +1,5 @@
 """Plan a start or a stop of a simulated cluster."""
 
-from __future__ import annotations
-
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.features.deploy.start_stop import plan_start, plan_stop
 from etcdctl_remote.observed.state import ClusterState

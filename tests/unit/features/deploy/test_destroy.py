@@ -8,8 +8,6 @@ Three things show that a host is ours: the identity file, which names the cluste
 appears once the member has served; and the random token in the unit.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import replace
 from pathlib import Path

@@ -4,8 +4,6 @@ An `installation` is "ours" if we deployed the cluster, or "attached" if somebod
 tasks on the simulated cluster, and knows the command that the last one has advised.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.errors import Refused

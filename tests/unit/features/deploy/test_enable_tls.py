@@ -5,8 +5,6 @@
 state.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """What a new user sees of a first deploy: a plan in plain words, and this computer's faults before the question."""
 
-from __future__ import annotations
-
 import errno
 import os
 import re

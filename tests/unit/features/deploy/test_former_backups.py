@@ -1,7 +1,5 @@
 """If the hosts are blank but the cluster has backups, `status` advises a restore before it advises `deploy`."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`init` never overwrites a file, and reports an unsuitable folder without a traceback."""
 
-from __future__ import annotations
-
 import errno
 from pathlib import Path
 

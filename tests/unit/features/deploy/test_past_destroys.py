@@ -4,8 +4,6 @@ A destroy moves the data aside on all hosts under one date. Replacing a member a
 Dates are compared as text, so single digits stand for them here.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.desired.host.identity import Identity

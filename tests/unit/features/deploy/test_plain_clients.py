@@ -5,8 +5,6 @@ them `@@packets`, as lines `tls|plain SERVER CLIENT`. A connection that is open 
 *silent*. etcd's process ID is 7.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.deploy.plain_clients import plain_clients, read

@@ -5,8 +5,6 @@ observed host with `endpoint=None` and `members=None` has a member that does not
 cluster will be unavailable, and `Risk.SPARE` that one more failure during a restart would stop it.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Any

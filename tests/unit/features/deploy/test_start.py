@@ -8,8 +8,6 @@ A plan without steps is false. Its `left_out` names the nodes that it should sta
 task fail.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -4,8 +4,6 @@ The `world` holds the simulated hosts, and `run` executes a plan in it. A machin
 keys, or None if it has no data. A plan without steps is false.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

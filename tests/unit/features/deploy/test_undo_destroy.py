@@ -1,7 +1,5 @@
 """What the undo of a destroy says about the certificates that it brings back."""
 
-from __future__ import annotations
-
 from etcdctl_remote.features.deploy.undo_destroy import _store_changes
 from tests.simulation.deployment import FORCED
 

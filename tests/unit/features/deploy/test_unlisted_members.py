@@ -1,7 +1,5 @@
 """Members that the inventory lacks, in a simulated cluster."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """How members that do not serve are ranked among the findings."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdctl_remote.features.diagnose.outages import with_outages

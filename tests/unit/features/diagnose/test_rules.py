@@ -6,8 +6,6 @@ part that the hypervisor took. `faults` are major page faults. A pressure is the
 `nr_throttled` counts those of the `nr_periods` in which etcd hit its CPU quota.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

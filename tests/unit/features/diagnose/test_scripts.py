@@ -4,8 +4,6 @@ The scripts run on this machine. `host.add(name, code)` puts a fake program into
 newest line first, and a log's `complete_since` is the time before which events may be missing.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import time

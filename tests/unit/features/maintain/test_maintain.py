@@ -1,7 +1,5 @@
 """A cluster with two clients lives on one line in cron, on the simulator with a moved clock."""
 
-from __future__ import annotations
-
 import errno
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Plan the removal of a member as `remove-node` does."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 

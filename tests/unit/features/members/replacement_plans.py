@@ -1,7 +1,5 @@
 """Plan the replacement of a member as `replace-node` does."""
 
-from __future__ import annotations
-
 from etcdctl_remote.engine.change import ChangeRun
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.features.members.ending import MemberNotesPart

@@ -6,8 +6,6 @@ an inventory of `end` nodes, whose other hosts are blank. A plan without steps i
 check: it returns the reason to refuse, or None.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

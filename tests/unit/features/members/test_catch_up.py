@@ -4,8 +4,6 @@ A starting etcd takes a connection, and answers only once it is ready. So a requ
 after `LINK_SECONDS`. Each host needs `HOST_SECONDS` to answer, and says what systemd knew when it was asked.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from itertools import pairwise
 

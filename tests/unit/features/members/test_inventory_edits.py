@@ -1,7 +1,5 @@
 """Member tasks edit the inventory only if the edit is possible and confirmed, and matches the cluster by then."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path

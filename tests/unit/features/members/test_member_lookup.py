@@ -5,8 +5,6 @@ member whose data each host has. A marker is the file on a host that names its m
 task's `--name` means.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 from pathlib import Path

@@ -4,8 +4,6 @@
 the list of written keys, or None. At the start there is one key, `first`.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 from copy import deepcopy

@@ -7,8 +7,6 @@ The `world` is a simulated cluster, and `run` executes a plan in it. `world.rost
 `world.member_id_on` has the ID of each host's member. A plan without steps is false.
 """
 
-from __future__ import annotations
-
 import itertools
 import shutil
 from dataclasses import replace

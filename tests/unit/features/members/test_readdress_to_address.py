@@ -1,7 +1,5 @@
 """What `readdress` refuses before it starts. `test_readdress_rolling` tests the move itself."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

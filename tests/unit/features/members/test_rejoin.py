@@ -7,8 +7,6 @@ host. If n1 starts without data, it founds a cluster of one and "serves alone".
 is its data: the list of written keys, or None if it has no data.
 """
 
-from __future__ import annotations
-
 from copy import deepcopy
 from dataclasses import replace
 from datetime import UTC, datetime

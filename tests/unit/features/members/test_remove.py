@@ -8,8 +8,6 @@ A stage's `gate` is checked before the stage, and its `until` is awaited afterwa
 and otherwise the reason. `Risk.THIN` means that no spare member is left.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

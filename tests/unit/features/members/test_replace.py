@@ -7,8 +7,6 @@ replacement is under way, a note on the host of the new member records it, so th
 beginning again.
 """
 
-from __future__ import annotations
-
 import itertools
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Which address SSH uses for a member that moves, given the inventory and the machine that answers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

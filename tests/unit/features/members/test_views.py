@@ -1,7 +1,5 @@
 """`members` prints a table for people, and a JSON document for scripts."""
 
-from __future__ import annotations
-
 import json
 
 from etcdctl_remote.console.terminal.style import plain

@@ -1,7 +1,5 @@
 """The task `monitoring` writes files for Prometheus: a scrape job, its targets, and alerts that each advise a command."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

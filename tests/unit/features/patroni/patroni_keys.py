@@ -1,7 +1,5 @@
 """Keys as Patroni writes them."""
 
-from __future__ import annotations
-
 import json
 
 from etcdctl_remote.observed.clients import patroni

@@ -6,8 +6,6 @@ The `operator` runs whole tasks on a simulated cluster; its default backup has t
 the key `other`.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.deploy.start_stop import plan_stop

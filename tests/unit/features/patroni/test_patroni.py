@@ -1,7 +1,5 @@
 """The combinations of Patroni and etcd versions that fail."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.desired.inventory.model import Version

@@ -1,7 +1,5 @@
 """Some versions of Patroni demote their primary if etcd loses its leader while they renew their lease."""
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.desired.inventory.model import Version

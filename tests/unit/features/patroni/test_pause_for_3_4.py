@@ -3,8 +3,6 @@
 The simulated etcd has no keys of Patroni, so the pause and its end are only recorded.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import pytest

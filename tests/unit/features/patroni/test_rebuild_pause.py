@@ -5,8 +5,6 @@ of the Patroni members that must report before the pause ends. `scopes` turns me
 them from etcd.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.patroni.old_keys import OldKeys

@@ -5,8 +5,6 @@ for a failover to the member with the newest data. `member()` is a replica on ti
 all keys of one Patroni cluster; other keyword arguments, such as `leader`, are keys of that name.
 """
 
-from __future__ import annotations
-
 import json
 
 import pytest

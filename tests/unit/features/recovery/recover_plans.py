@@ -1,7 +1,5 @@
 """Plan a recovery in a simulated world, as `recover` does."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import datetime
 from pathlib import Path

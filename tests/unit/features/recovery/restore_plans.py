@@ -1,7 +1,5 @@
 """Plan a restore and its undo in a simulated world, as the operations do."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from itertools import repeat

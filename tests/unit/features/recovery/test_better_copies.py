@@ -4,8 +4,6 @@ A copy is a backup, a backup that a host's timer has taken, or a member's data. 
 a history if one continues the other; another `cluster_id` means another history.
 """
 
-from __future__ import annotations
-
 from etcdctl_remote.features.recovery.better_copies import compare_with
 from etcdctl_remote.observed.data.copies import rank
 from tests.unit.observed.data_copies import NEW_ID, backup, member, timer_backup

@@ -6,8 +6,6 @@ may also be a stored backup, and one that a timer has left on a host. An install
 cluster, or "attached" if somebody else's units run it.
 """
 
-from __future__ import annotations
-
 import itertools
 from dataclasses import dataclass, replace
 from itertools import combinations_with_replacement, product

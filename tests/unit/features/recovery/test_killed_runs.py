@@ -9,8 +9,6 @@ the old data aside, then the new data into place. `world.kept` has the data that
 its cluster's token and its keys.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """A script's restore locks out no application unless it allows that, and needs no code for what it only takes back."""
 
-from __future__ import annotations
-
 import shutil
 from dataclasses import dataclass, replace
 

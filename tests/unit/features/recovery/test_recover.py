@@ -6,8 +6,6 @@ in each host's data; None stands for no data. `refuse_if_alive` makes the first 
 `--node`. A run's note is the file on each host that records the run and how far it has come.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta, tzinfo
 from itertools import takewhile

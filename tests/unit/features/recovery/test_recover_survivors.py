@@ -4,8 +4,6 @@ A survivor is a host that still has its data. `survivor(node, index)` describes 
 default in term 2. A `Choice` has all logs, and then the chosen one. In `world_after_loss`, only n1 has data.
 """
 
-from __future__ import annotations
-
 import tracemalloc
 from dataclasses import replace
 from pathlib import Path

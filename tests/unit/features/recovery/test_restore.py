@@ -9,8 +9,6 @@ world for each step of a plan, killed before that step. `AT`, `LATER` and `LAST`
 is the file on each host that records the run and how far it has come.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import timedelta

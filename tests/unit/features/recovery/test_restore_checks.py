@@ -5,8 +5,6 @@ manifest (the description that is stored with a backup). Its `members` are the p
 why its origin is not proven. A marker is the file on a host that names its member and cluster.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

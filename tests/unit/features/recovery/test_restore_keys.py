@@ -4,8 +4,6 @@ This is the restore of single keys into a running cluster. A plan with a danger 
 `modified` is the revision that the key must still have when it is written; 0 means that it must not exist.
 """
 
-from __future__ import annotations
-
 from hashlib import sha256
 from pathlib import Path
 

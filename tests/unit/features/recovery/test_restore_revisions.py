@@ -5,8 +5,6 @@ every known revision, and at least at a million times the Unix time. `world.rais
 how far the revision was raised. `LATER` is two hours after `AT`.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import datetime, timedelta
 from pathlib import Path

@@ -5,8 +5,6 @@ some host's data: in place (`machine.log`) or moved aside (`world.kept`). A mach
 data belongs to; each restore makes a new one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta

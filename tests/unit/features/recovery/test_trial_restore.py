@@ -5,8 +5,6 @@ The manifest is the description that is stored with a backup. `manifest()` is of
 with `doubt=""` it is our own. An outcome of `Refused` shows whether the drill was run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path

@@ -8,8 +8,6 @@ old data back into place, which cannot raise the revision. The restore's note is
 run and how far it has come.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace

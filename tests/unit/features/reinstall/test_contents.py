@@ -5,8 +5,6 @@ ruled out; it is empty for an unused member. `MemberData` writes the real files 
 further entries for its log. `message` encodes protobuf fields by their numbers.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from tempfile import TemporaryDirectory
 

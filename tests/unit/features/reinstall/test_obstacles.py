@@ -4,8 +4,6 @@
 to that, as pairs of a node and a reason.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

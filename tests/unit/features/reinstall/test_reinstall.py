@@ -5,8 +5,6 @@ host. `terminal.run` runs a command line and types the cluster's name if asked; 
 succeeds. `terminal.at_step` is called before and after each step, with a title such as "before n3: stop …".
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -4,8 +4,6 @@
 `world`, records each step in `done` as (host, description), and in `ends` why a process exited right after its start.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.desired.inventory.model import Version

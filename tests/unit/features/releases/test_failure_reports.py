@@ -4,8 +4,6 @@
 order n2, n3, n1, because n1 leads. `world._do` applies a step, so tests wrap it to cause faults.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """A change of version begins with an ordinary backup, and stores the keys of the v2 API beside it."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

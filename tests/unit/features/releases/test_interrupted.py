@@ -9,8 +9,6 @@ step. `world.runs` has the release of each member's process, and `linked_program
 next.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.desired.inventory.model import Version

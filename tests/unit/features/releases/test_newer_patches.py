@@ -4,8 +4,6 @@ A site has no index. So the search asks for the SHA256SUMS of each next patch, a
 Of each minor version, it reports only the newest patch.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 from dataclasses import replace

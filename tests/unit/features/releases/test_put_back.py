@@ -6,8 +6,6 @@ kind of step. `world.runs` has the release of each member's process, and `linked
 would start next. `world.broken` has pairs of a node and a release that exits at once there.
 """
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import replace
 

@@ -6,8 +6,6 @@ its start. `runs` has each member's release, `agreed` the cluster version, and `
 exits at once there. `deployment.shown` has the plans that the operator was shown.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.desired.inventory.model import Version

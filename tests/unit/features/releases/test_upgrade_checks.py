@@ -5,8 +5,6 @@ operator was shown, and `world.done` the steps that ran. `unattended_consent` is
 needs the cluster's name fails with "nobody to ask", unless `confirm` gives that name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any

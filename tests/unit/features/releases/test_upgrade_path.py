@@ -5,8 +5,6 @@ A *line* is a minor version, such as "3.5". A *stop* is a release on the path, a
 A line's *floor* is the patch that every member must run before the cluster moves on to the next line.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import product
 

@@ -4,8 +4,6 @@ An *advisory* is a known bug in the built-in list. A *hit* is an advisory with t
 `deploy_release(version)` deploys three simulated members, and `world.runs` has the release of each.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from datetime import date

@@ -1,7 +1,5 @@
 """Run upgrades and downgrades on a simulated deployment, interrupt them, and check the result."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

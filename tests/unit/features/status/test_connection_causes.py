@@ -1,7 +1,5 @@
 """What `status` shows of a connection test. The rules are independent, so each test runs the selection too."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 

@@ -3,8 +3,6 @@
 `status` advises first to finish the restore. Its advice about a member follows, and begins with "after that:".
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

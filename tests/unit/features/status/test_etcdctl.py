@@ -4,8 +4,6 @@ A `CannedHost` answers a command by the start of its description, such as "etcdc
 A `LocalHost` really runs the scripts, on this computer.
 """
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

@@ -4,8 +4,6 @@ A `CannedHost` answers a command by the start of its description, such as "healt
 A `LocalHost` really runs the scripts, on this computer.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

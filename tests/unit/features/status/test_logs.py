@@ -3,8 +3,6 @@
 A `CannedHost` prints its `journal` as the output of journalctl, and lists the commands that it got in `asked`.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

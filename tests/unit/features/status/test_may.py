@@ -1,7 +1,5 @@
 """`may` tells whether members may be stopped or restarted now. It asks the gate, the safety check before such a step."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

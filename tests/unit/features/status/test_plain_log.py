@@ -3,8 +3,6 @@
 These lines are plain text. They must give the same events and fields as the JSON log of later versions.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.features.diagnose.evidence import Evidence, MemberEvidence

@@ -1,7 +1,5 @@
 """`status` says what is missing: a recent backup, a copy of the CA keys, a renewal."""
 
-from __future__ import annotations
-
 import shutil
 
 import pyrage

@@ -4,8 +4,6 @@
 The members n1 to n3 have the addresses 10.0.0.1 to 10.0.0.3.
 """
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

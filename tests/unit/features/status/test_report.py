@@ -4,8 +4,6 @@
 n1's certificate has 300 days left.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdctl_remote.features.status.report import Status, status

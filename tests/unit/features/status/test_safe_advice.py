@@ -1,7 +1,5 @@
 """No cause hides the advice on data, and no advice disturbs an unfinished change."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdctl_remote.engine.rollout.pending_change import put_aside_by_change

@@ -4,8 +4,6 @@ A finding's `Layer` is its part of the report, and the layers are shown in their
 repeated finding, and one that a finding of another layer `explains`.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -4,8 +4,6 @@ A *loop* is a series of stops that still goes on: three at equal intervals, or s
 did not come through systemd.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

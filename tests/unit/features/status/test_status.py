@@ -4,8 +4,6 @@ A `CannedHost` answers a command by the start of its description. In a script's 
 `@@end` ends the last one.
 """
 
-from __future__ import annotations
-
 import base64
 from datetime import UTC, datetime, timedelta
 

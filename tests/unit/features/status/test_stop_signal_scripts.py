@@ -1,7 +1,5 @@
 """The scripts that look for what stops a member."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 

@@ -3,8 +3,6 @@
 A `Share` is what one key or prefix takes: `live` bytes for its newest values, and `history` bytes for older ones.
 """
 
-from __future__ import annotations
-
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.features.status.usage import BRANCHES, Share, Usage, tree
 from etcdctl_remote.features.status.views.usage import UsageView

@@ -1,7 +1,5 @@
 """Simulate several operators' folders. Hosts are local directories, so the scripts for the change record really run."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

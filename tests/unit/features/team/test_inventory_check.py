@@ -5,8 +5,6 @@ An `OperatorFolder` is one operator's inventory and certificate store. All folde
 removed client back in. Such a revert needs the cluster's name.
 """
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -3,8 +3,6 @@
 A commit is given by its additional inventory keys.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

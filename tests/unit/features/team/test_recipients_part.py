@@ -1,7 +1,5 @@
 """A key that is added to `pki.shared.recipients` gets the store only through a confirmed step of `deploy`."""
 
-from __future__ import annotations
-
 import json
 
 import pyrage

@@ -6,8 +6,6 @@ it catches up from that file, and refuses a store that is still an old copy. `un
 `recording_change()` is a task that writes the record. Renaming `disk` takes the shared location down.
 """
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import replace
 from datetime import UTC, datetime

@@ -5,8 +5,6 @@ writes a *change record* on each host (`node_file`): who ran it, and digests of 
 task, and refuses an outdated store. `unchecked_session()` does not check. `hosts=` names the hosts that can be reached.
 """
 
-from __future__ import annotations
-
 import shutil
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """The log of unfinished work in the hosts' records. Hosts are local directories, so the scripts really run."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from dataclasses import replace

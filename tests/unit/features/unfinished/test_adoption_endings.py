@@ -5,8 +5,6 @@ that was killed there; `return_to` loads it. From each kill point, `assert_ends_
 The `outcome` must then equal the one before the command, or the one after an uninterrupted run.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.simulation.accounts import keys_in

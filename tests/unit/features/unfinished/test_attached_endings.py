@@ -8,8 +8,6 @@ An *attached* cluster was installed by another tool. A *rebuild* is a restore, a
 command, or the one after an uninterrupted run.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 import pytest

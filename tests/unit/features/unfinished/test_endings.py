@@ -8,8 +8,6 @@ The cluster must then be as it was before the command, or as after an uninterrup
 A *note* is the file `Layout.PENDING_CHANGE` on a host, which records a member change until it has ended.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 import pytest

@@ -9,8 +9,6 @@ which turn auth on and give the clients access again.
 moment, is the saved state of a run that was killed there; `terminal.return_to` loads it.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 
 import pytest

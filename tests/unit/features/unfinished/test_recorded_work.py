@@ -3,8 +3,6 @@
 `terminal` types command lines on simulated hosts. A *moment* is the saved state of a run that was killed there.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 

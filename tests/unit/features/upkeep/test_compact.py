@@ -5,8 +5,6 @@ of `compact`, and from *drilled* backups: those that were restored as a test, wh
 The simulated cluster `demo` is at revision 1000. "nobody to ask" means that a plan needs its name, which `confirm` gives.
 """
 
-from __future__ import annotations
-
 import json
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

@@ -5,8 +5,6 @@ A member that is given none has a file of 1 MiB. The leader is n1. The *budget* 
 unavailable. `confirm="demo"` gives the cluster's name, which a risky plan needs. An empty plan is false.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -4,8 +4,6 @@ The estimate is `FIXED_SECONDS` plus the time to copy the bytes in use. The spee
 and then the time is multiplied by `MARGIN`. Without such a run, it is `MIN_BYTES_PER_SECOND`.
 """
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -4,8 +4,6 @@ The simulated cluster is `demo`, and n1 is its leader. "nobody to ask" means tha
 `confirm` gives. A database's `holds` is a text that stands for its data, and `world.done` lists the steps that ran.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """A cluster of three with all its certificates in order. Each test breaks the part that it is about."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 from dataclasses import replace

@@ -4,8 +4,6 @@ The script prints sections that begin with `@@NAME`, and ends with `@@end`. A `L
 `CannedHost` gives a fixed answer. Both record their commands in `asked`.
 """
 
-from __future__ import annotations
-
 import hashlib
 from datetime import timedelta
 from pathlib import Path

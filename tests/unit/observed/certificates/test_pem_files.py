@@ -5,8 +5,6 @@ etcd is written in Go, which accepts more than our library does. A file that onl
 read.
 """
 
-from __future__ import annotations
-
 import ssl
 
 import pytest

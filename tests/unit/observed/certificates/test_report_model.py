@@ -7,8 +7,6 @@ row, with the node "-" for a CA in the store. `fault_text` writes a fault as `VE
 `with_leaf` concern n1 by default.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import timedelta
 

@@ -5,8 +5,6 @@ it and one to `dial` it. `connect_tls(server, client, address)` connects the two
 for that address.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import ssl

@@ -1,7 +1,5 @@
 """TLS servers on this machine, with real certificates, and a host that dials them."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 import threading

@@ -1,7 +1,5 @@
 """Build the connection evidence of a working three-member TLS cluster, with methods that break it."""
 
-from __future__ import annotations
-
 import ipaddress
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

@@ -8,8 +8,6 @@ while they have open connections to their peers. `Cluster` builds the evidence o
 break it.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -3,8 +3,6 @@
 `@runs` names the script that a test covers. In a script's output, a line such as `@@listeners` begins a section.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """A stored member list that allows no quorum. `Cluster` is the evidence on n1 to n3, which a test breaks."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

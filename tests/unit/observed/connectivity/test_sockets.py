@@ -4,8 +4,6 @@ An *end* is an address and a port. `source_of` compares three lists of ends: `di
 `accepted` the remote ends that the server sees, and `explained` the local ends of all clients.
 """
 
-from __future__ import annotations
-
 import re
 from ipaddress import ip_address
 from itertools import product

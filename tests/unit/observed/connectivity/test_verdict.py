@@ -8,8 +8,6 @@ certificates. `LIST` is their member list.
 answer, and one that *crashes* keeps exiting with the given line in its log.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import replace
 from itertools import permutations

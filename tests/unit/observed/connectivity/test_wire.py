@@ -5,8 +5,6 @@ request returns a `Served` and the response's text. `Served.accepted` means that
 `Served.refused` that it rejected our certificate.
 """
 
-from __future__ import annotations
-
 import gzip
 import socket
 import ssl

@@ -4,8 +4,6 @@ A *generation* is a cluster's whole set of certificates and keys. `probe_ports` 
 it, or none without a generation.
 """
 
-from __future__ import annotations
-
 import socket
 import ssl
 import threading

@@ -5,8 +5,6 @@ histories. A copy has the cluster ID `OLD_ID` unless it names `NEW_ID`, the ID a
 written, and `last_id` is the cluster ID that the hosts last had.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdctl_remote.observed.data.copies import AFTER_LOSS, CopyKind, rank

@@ -4,8 +4,6 @@ A member has a database (`member/snap/db`) and a write-ahead log. The data is `M
 head, or a later file. A database without a log, or a log with only its head, is `NO_LOG`: a first start may leave those.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import tempfile

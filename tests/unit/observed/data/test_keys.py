@@ -1,7 +1,5 @@
 """The number of keys per page adapts to the size of the values."""
 
-from __future__ import annotations
-
 from base64 import b64decode
 
 from etcdctl_remote.observed.data import keys

@@ -4,8 +4,6 @@ A deployed unit asserts that the member's log exists, and that line still names 
 edited `--data-dir`. The *marker* is the link `member` to the identity file, which has the member's IDs.
 """
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

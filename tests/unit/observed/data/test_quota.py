@@ -1,7 +1,5 @@
 """A database's fullness is measured against the quota that its member runs with."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

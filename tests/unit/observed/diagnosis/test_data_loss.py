@@ -3,8 +3,6 @@
 `HANGING_HOST` is n3, whose etcd runs but lets every request time out.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdctl_remote.features.status.report import status

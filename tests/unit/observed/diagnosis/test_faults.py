@@ -1,7 +1,5 @@
 """One diagnosis for `status` and `members`."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdctl_remote.features.members.members import _rows

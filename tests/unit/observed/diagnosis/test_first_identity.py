@@ -4,8 +4,6 @@ etcd keeps the IDs of its first start, whatever its settings say later. `IDENTIT
 v3 keys were counted. `ClusterState({})` is a cluster of which no member list is known.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdctl_remote.observed.diagnosis.first_identity import FirstIdentity, started_alone

@@ -5,8 +5,6 @@ the unit's start to which a line belongs, "a" by default. Each case in `ETCD` an
 words of our explanation (`means`), and words of our advice (`fix`).
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Sequence

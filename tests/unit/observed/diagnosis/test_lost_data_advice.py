@@ -1,7 +1,5 @@
 """`replace-node` is advised only where other members can be a quorum."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Member lists with former members, or with other members than the rest."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ A host's *marker* is the file that says of which cluster it became a member. A c
 on most nodes, or if one of its hosts has its ID in the marker. If that fits both clusters, neither is chosen.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

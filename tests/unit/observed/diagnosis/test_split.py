@@ -3,8 +3,6 @@
 `without_split` drops the answers of such members, so that they count for no quorum. Each group is a *side* of the split.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """A member that answers is still not sound if systemd does not run it, or is about to stop it."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import replace
 from pathlib import Path

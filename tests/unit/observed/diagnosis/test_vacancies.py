@@ -3,8 +3,6 @@
 `hosts_without("n3", n4=BLANK_HOST)` gives the healthy n1 to n3 without n3, and with an n4 that has no etcd.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Activity on a host: its boot time, a scheduled shutdown, and a running package manager."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import subprocess

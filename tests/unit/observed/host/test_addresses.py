@@ -3,8 +3,6 @@
 An address is *absent* if no interface of the host has it.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.observed.host.addresses import CLIENT_URLS, PEER_URLS, Addresses, read_network

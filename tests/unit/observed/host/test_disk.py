@@ -1,7 +1,5 @@
 """For a member that exits at each start, a full disk is reported before any other cause."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdctl_remote.features.status.report import status

@@ -4,8 +4,6 @@ The answers are from etcd 3.5.30, which denies `endpoint status` to users withou
 with a quorum, and `denied-no-quorum` without one.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

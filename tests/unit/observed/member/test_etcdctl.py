@@ -1,7 +1,5 @@
 """etcdctl's answers, as etcdctl 3.4.23, 3.5.33, 3.6.14 and 3.7.1 really gave them."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Of all that a failed etcdctl prints, the line with the cause is picked."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Passwords and discovery tokens are removed from a member's log when it is parsed."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

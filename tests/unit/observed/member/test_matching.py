@@ -1,7 +1,5 @@
 """Which entry of the member list belongs to a node."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from etcdctl_remote.observed.member.matching import member_of

@@ -3,8 +3,6 @@
 A histogram is read as a dict: each upper bound (`le`) maps to the number of samples up to that bound.
 """
 
-from __future__ import annotations
-
 import math
 
 import pytest

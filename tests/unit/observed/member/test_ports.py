@@ -1,7 +1,5 @@
 """A member is contacted on the ports that it uses, even if the inventory now names others."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The fixture that the tests of restore steps share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import count
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A host's data directories on this machine, on which the steps of a restore run and can be killed."""
 
-from __future__ import annotations
-
 import os
 import pwd
 import shutil

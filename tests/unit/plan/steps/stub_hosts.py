@@ -1,7 +1,5 @@
 """Run the scripts of steps in a real shell below a test's folder, with stubs for the host's programs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import cast
 

@@ -4,8 +4,6 @@
 with `mountpoint="exit 0"`, every directory counts as a mount point. A `stamp` ends the name of data that is moved aside.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

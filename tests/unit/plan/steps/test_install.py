@@ -4,8 +4,6 @@ The mirror is a local HTTP server, and may demand the login of the user "ops". A
 shows to the operator; a download without trouble has none.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import shutil

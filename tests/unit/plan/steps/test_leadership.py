@@ -4,8 +4,6 @@
 `MoveLeader.stops`, true by default, says that the member is stopped next. etcd then hands over by itself if need be.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The steps that change the member list."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -4,8 +4,6 @@
 how those were called. The code "" only succeeds. `[ "$1" != show ] || echo X` answers `systemctl show` with X.
 """
 
-from __future__ import annotations
-
 from itertools import repeat
 from pathlib import Path
 from typing import cast

@@ -5,8 +5,6 @@ The links point at `secret` and `theirs/`, which lie beside the data directory a
 user. A mount point cannot be renamed, so `MoveAside` moves its content to `moved-aside.STAMP` inside it.
 """
 
-from __future__ import annotations
-
 import os
 import pwd
 import subprocess

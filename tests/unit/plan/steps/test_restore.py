@@ -6,8 +6,6 @@ on the disks. `written` is what applications wrote: no step may delete it. The *
 that the data belongs to. The stamp given to `restore` or `undo` names the folder for data that an earlier restore made.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil

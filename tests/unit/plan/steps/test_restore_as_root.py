@@ -5,8 +5,6 @@ data to `moved-aside.STAMP`. `member_files()` is what etcd would find; after a r
 `PREPARE` and `SWAP` are the scripts of this program's first release.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 

@@ -1,7 +1,5 @@
 """A snapshot is checked while it arrives, and its size is limited."""
 
-from __future__ import annotations
-
 import hashlib
 import shutil
 from dataclasses import dataclass

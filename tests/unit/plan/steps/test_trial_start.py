@@ -4,8 +4,6 @@ The script exits with 1 if that etcd does not start. With the three other codes 
 `CLIENTS` with a client, `MEMBERS` with a new member, and `OTHERS` with the running members.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.errors import Refused

@@ -3,8 +3,6 @@
 `stub_host` is this computer, with /opt below `tmp_path`. Its keywords replace programs with shell code.
 """
 
-from __future__ import annotations
-
 import errno
 import hashlib
 import io

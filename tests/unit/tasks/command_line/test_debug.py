@@ -3,8 +3,6 @@
 `run` starts our own program, or with `program=CHECKOUT` Invoke on this repository.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 

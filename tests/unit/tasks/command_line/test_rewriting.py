@@ -3,8 +3,6 @@
 LOADED starts our own program, and CHECKOUT starts Invoke on this repository.
 """
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

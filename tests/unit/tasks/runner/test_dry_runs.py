@@ -1,7 +1,5 @@
 """A dry run makes every check of the real run that only reads, and names the others."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import pytest

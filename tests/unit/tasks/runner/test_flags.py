@@ -1,7 +1,5 @@
 """What the decorator `command` does for every task: exit codes, error output and common flags."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Which inventory a task uses: the named one, and never a folder."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

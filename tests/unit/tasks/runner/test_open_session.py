@@ -4,8 +4,6 @@ A `TaskPolicy` has a mode: `read` changes nothing, `command` is journaled, and `
 and `upkeep_policy` describe tasks that go on without some hosts. A `CannedHost` has fixed answers, by a command's purpose.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

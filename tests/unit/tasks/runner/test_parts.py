@@ -8,8 +8,6 @@ Each fake plan has one stage, whose title says whose it is: "task", "clients" or
 schedule cannot forecast its own, and only adds the note `AFTERWARDS`.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from types import SimpleNamespace
 

@@ -3,8 +3,6 @@
 A plan with *dangers* asks the operator to type the cluster's name, unless `--confirm` gave it. `Consent` asks that question.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from io import StringIO
 

@@ -4,8 +4,6 @@
 `left_out` names the hosts that a plan skipped. Only an `incomplete` plan fails the task.
 """
 
-from __future__ import annotations
-
 import json
 
 import pytest

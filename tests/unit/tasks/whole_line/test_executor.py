@@ -5,8 +5,6 @@ Invoke runs several tasks from one line, and each flag belongs only to the task 
 before it runs, and a script is refused.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import os

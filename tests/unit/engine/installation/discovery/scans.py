@@ -1,7 +1,5 @@
 """What `scripts/attach/find.sh` prints, and a host that answers with it."""
 
-from __future__ import annotations
-
 import base64
 import json
 from pathlib import Path

@@ -4,8 +4,6 @@ A *foreign* etcd is one that we did not install. `from_process` takes the words 
 and `from_file` the text of its `--config-file`. Both return a map from flag names to values.
 """
 
-from __future__ import annotations
-
 import pytest
 import yaml
 from hypothesis import example, given

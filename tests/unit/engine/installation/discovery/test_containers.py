@@ -7,8 +7,6 @@ unless they get a `pid`. `candidates` lists every etcd in the output, and `find`
 `owners_only` returns the reason why only the owner of the installation may restart a member, or None if we may.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.errors import Refused

@@ -6,8 +6,6 @@ unless they get a `pid`. `candidates` lists every etcd in the output, and `find`
 `run_by` and `data_dir` of `find` are what the inventory remembers. A *runner* is what starts an etcd.
 """
 
-from __future__ import annotations
-
 import pytest
 import yaml
 

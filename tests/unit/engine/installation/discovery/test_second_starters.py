@@ -1,7 +1,5 @@
 """A second manifest or unit that also wants to run the member forbids its restart. `overrides` lists what does."""
 
-from __future__ import annotations
-
 import pytest
 import yaml
 

@@ -7,8 +7,6 @@ marker, and refuse a start with a marker but no data.
 A `PathState` has a kind, a mode, an owner and a group. Its `foreign_entries` are files that no task creates.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

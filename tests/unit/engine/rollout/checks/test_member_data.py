@@ -7,8 +7,6 @@ In a world, `log = None` wipes the data of a member, and a new `Machine` is a re
 `endpoint=None` means that the member does not answer.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path

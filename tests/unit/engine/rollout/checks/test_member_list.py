@@ -5,8 +5,6 @@ it. `plan` and `refuse_unsafe` raise `Refused`, whose `hosts` has the reason for
 host. Each running host reports its own copy of the member list, as `members`.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from pathlib import Path

@@ -7,8 +7,6 @@ We install /usr/local/bin/etcd as a link into the directory of a release. `with_
 reports (None: it does not answer), and the path of its running program.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -6,8 +6,6 @@ a host which says that its member has run, and in which cluster. The *store* is 
 computer, and a *generation* is its content.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path

@@ -5,8 +5,6 @@ certificates in the store, and a *leaf* is one that is not a CA. Each node has t
 Every call of `make_deployment` creates new CAs.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 

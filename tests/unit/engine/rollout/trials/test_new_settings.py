@@ -4,8 +4,6 @@ In a *trial start*, a temporary etcd shows that it accepts the new settings, bef
 `CannedHost` runs nothing, and records the commands in `asked`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

@@ -6,8 +6,6 @@ member restarts, and that is no firewall.
 `Basis` of a problem says how we know of it: SEEN and CERTAIN refuse, and INFERRED only warns.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Object stores that refuse requests, and credentials: read where each cloud's tools keep them, or reported as missing."""
 
-from __future__ import annotations
-
 import os
 import ssl
 import subprocess

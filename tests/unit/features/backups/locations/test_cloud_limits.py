@@ -1,7 +1,5 @@
 """A bucket in another region, and Ceph with an account that may list only its prefix."""
 
-from __future__ import annotations
-
 import hashlib
 import threading
 from datetime import timedelta

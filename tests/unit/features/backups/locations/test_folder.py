@@ -4,8 +4,6 @@
 interfere in mid-copy. A folder that we create gets a `.gitignore`.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import subprocess

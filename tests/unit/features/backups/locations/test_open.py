@@ -1,7 +1,5 @@
 """Open the backup stores that an inventory names."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

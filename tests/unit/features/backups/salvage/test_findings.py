@@ -3,8 +3,6 @@
 A member's log has the writes of `keys`, followed by the entries `later`. `lost` names the file that is destroyed.
 """
 
-from __future__ import annotations
-
 from itertools import count
 
 import pytest

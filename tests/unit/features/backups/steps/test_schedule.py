@@ -1,7 +1,5 @@
 """The steps that have a node take a scheduled backup now, and that remove its schedule."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

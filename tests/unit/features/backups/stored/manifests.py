@@ -1,7 +1,5 @@
 """Made-up backups and their manifests."""
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """A backup that may be the only copy of acknowledged writes outlives every retention policy."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from datetime import timedelta

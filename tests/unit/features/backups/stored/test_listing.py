@@ -6,8 +6,6 @@ writes a backup and its manifest. The first manifest is stored as NAME.json, and
 `listing.unknown` says why a file does not count.
 """
 
-from __future__ import annotations
-
 from datetime import timedelta
 from pathlib import Path
 

@@ -6,8 +6,6 @@ proves a backup's origin, by its signature or by the journal. `listing.doubts` h
 `listing.unknown` the files without a usable manifest.
 """
 
-from __future__ import annotations
-
 import os
 import tempfile
 from collections.abc import Mapping

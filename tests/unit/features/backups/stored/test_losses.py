@@ -4,8 +4,6 @@ A loss is a fall of the revision, or of most keys, from one backup to the next. 
 `backup_with_keys` has passed one.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from datetime import timedelta

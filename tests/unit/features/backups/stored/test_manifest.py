@@ -5,8 +5,6 @@ cluster demo, by default at NOW and with a passed drill; `drilled=False` is a fa
 `backup.after(drill)` adds a drill, and DRILLS is how many a manifest keeps.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

@@ -4,8 +4,6 @@ A script on each node prints the backup timer's script and state, its last log l
 `parse` turns that into an `OnNode`.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -4,8 +4,6 @@ The journal on this computer knows the order of the backups that were made here:
 by date. With `by_revision`, a clock counts as wrong wherever the revisions contradict the dates.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import datetime, timedelta
 

@@ -1,7 +1,5 @@
 """Snapshots as other tools store them, in gzip, zip or tar: each is unpacked, or refused with the cause."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import hashlib

@@ -3,8 +3,6 @@
 `provenance.doubt(backup)` says why a backup's origin is not proven. It is empty if the origin is proven.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import fields, replace
 from datetime import timedelta

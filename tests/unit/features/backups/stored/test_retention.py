@@ -4,8 +4,6 @@ A decision with `reasons` keeps its backup. A drill is a test restore: `drilled`
 it failed, and None if there was none. A backup with `pki` also has a copy of the certificate store.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import astuple, replace
 from datetime import datetime, timedelta, timezone

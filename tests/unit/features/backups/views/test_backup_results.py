@@ -4,8 +4,6 @@
 manifest, the locations that have stored it, and the problems.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

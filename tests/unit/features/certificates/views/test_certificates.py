@@ -5,8 +5,6 @@ member serves. A `Finding` has a kind, a detail and a fix. The second argument o
 fails.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """A simulated cluster with Kubernetes."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.simulation.kubernetes import add_kubernetes

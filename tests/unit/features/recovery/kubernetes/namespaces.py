@@ -1,7 +1,5 @@
 """The contents of namespaces for tests."""
 
-from __future__ import annotations
-
 from hypothesis import strategies as st
 
 from tests.simulation.kube_values import Stored, definition

@@ -1,7 +1,5 @@
 """The objects of the namespace `shop`, and helpers for the tests that restore it."""
 
-from __future__ import annotations
-
 from etcdctl_remote.features.recovery.kubernetes.places import NamespaceKeys
 from etcdctl_remote.features.recovery.restore_keys import describe_success
 from tests.simulation.kube_values import Stored

@@ -11,8 +11,6 @@ with further objects, and then deletes `shop`.
 false.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import pytest

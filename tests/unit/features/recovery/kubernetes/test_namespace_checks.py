@@ -13,8 +13,6 @@ with further objects, and then deletes `shop`.
 `losses` lists a plan's warnings. `claim_and_volume("data")` is the claim data with its volume disk-data.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

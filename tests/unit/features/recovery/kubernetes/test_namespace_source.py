@@ -7,8 +7,6 @@ with further objects, and then deletes `shop`. `WEB` and `WEB_1` are two objects
 newer backup, and `kube.told` has the messages to the operator.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -5,8 +5,6 @@ An object's key is `ROOT/RESOURCE/NAMESPACE/NAME`, without the namespace if it h
 its `but` returns a changed copy.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

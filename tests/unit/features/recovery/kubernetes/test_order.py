@@ -5,8 +5,6 @@ kind. A batch is one transaction, and a wave is a run of batches without a pause
 two default objects, and an object's `home` is its namespace, if it has one.
 """
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -6,8 +6,6 @@ ServiceAccount and ConfigMap, and `OUTSIDE` has objects that are not in it. `eac
 created again, and so has another UID. `losses` lists a plan's warnings.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

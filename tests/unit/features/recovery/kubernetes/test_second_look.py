@@ -13,8 +13,6 @@ with further objects, and then deletes `shop`.
 stands for any update. `kube.etcd.transactions` has the keys of each transaction of the task.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from etcdctl_remote.errors import Failed

@@ -3,8 +3,6 @@
 `kube` is a simulated etcd with Kubernetes' controllers. Each call of `put` or `delete` is one revision.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

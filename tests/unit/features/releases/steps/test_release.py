@@ -1,7 +1,5 @@
 """The steps of an upgrade that stop no member: the v2 check and the downgrade, on fake hosts or locally."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from threading import Timer
 

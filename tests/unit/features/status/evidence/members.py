@@ -1,7 +1,5 @@
 """Build the evidence on a member that has exited."""
 
-from __future__ import annotations
-
 from etcdctl_remote.features.status.evidence.gather import HostEvidence
 from etcdctl_remote.features.status.evidence.unit_options import UnitOption, in_force
 from etcdctl_remote.observed.diagnosis.log_reader import Failure

@@ -4,8 +4,6 @@ A *clue* is one labelled line of evidence, such as an option in which a member's
 members. An *excerpt* is what systemd and etcd have logged. `entry` and `zap` make lines of the journal.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Evidence that is not in the member's own log: the leader's log, and the alarms in its database."""
 
-from __future__ import annotations
-
 import io
 import json
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """If no rule knows why a member fails, the fix is to undo its new differences from those that work."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

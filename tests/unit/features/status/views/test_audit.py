@@ -3,8 +3,6 @@
 Calling a `Journal` writes an event. `runs(lines)` reads all runs with their entries, oldest first.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from datetime import UTC, datetime

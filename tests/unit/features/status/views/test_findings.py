@@ -1,7 +1,5 @@
 """`status` shows each finding as a block: the problem after an arrow, then labelled lines of evidence and fixes."""
 
-from __future__ import annotations
-
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.features.status.views.findings import blocks_of, findings_document
 from etcdctl_remote.values.finding import Clue, Finding

@@ -4,8 +4,6 @@
 return an `Output` with its standard output and error, as buffers. Those of `terminals()` claim to be a terminal.
 """
 
-from __future__ import annotations
-
 import json
 import queue
 import threading

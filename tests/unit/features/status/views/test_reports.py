@@ -3,8 +3,6 @@
 Each test builds a result by hand and renders it: as `plain` text, with `ansi` colours, or as the JSON *document*.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from typing import Any

@@ -4,8 +4,6 @@
 the file, the key prefixes, and the largest keys. A `Share` is the space that one key or prefix takes.
 """
 
-from __future__ import annotations
-
 import pytest
 from rich.cells import cell_len
 

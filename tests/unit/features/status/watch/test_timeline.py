@@ -1,7 +1,5 @@
 """How `watch` turns the members' readings into its view and its events."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 

@@ -4,8 +4,6 @@ A *copy* is a file db.tmp.* that an interrupted defragmentation has left. For `D
 `used` those that must be copied, and `stall` the expected seconds without an answer.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable
