@@ -16,7 +16,7 @@ from ...errors import CLOSED, Problem
 from ...local.debug_log import LoggedWork, log_work
 from ...remote.host import Tunnel
 from ...values.secret import Login
-from .responses import DENIAL, DIAL_SECONDS, LIMIT, Incoming, begin_response, body_of
+from .responses import DENIAL, DIAL_SECONDS, LIMIT, body_of, read_response
 from .stream import stream_over
 
 ERRORS = (OSError, EOFError, http.client.HTTPException, ValueError, RecursionError, zlib.error, Problem)
@@ -105,9 +105,7 @@ class Gateway:
         data = json.dumps(body).encode()
         head = f"POST {path} HTTP/1.1\r\nHost: etcd\r\nContent-Length: {len(data)}\r\n\r\n"
         self._stream.send(head.encode() + data)
-        response = begin_response(Incoming(self._stream))
-        outcome.result = f"HTTP {response.status}"
-        text = response.read(LIMIT)
+        response, text = read_response(self._stream, outcome)
         if len(text) == LIMIT:
             raise ConnectionError(f"its response is larger than {LIMIT >> 20} MiB")
         two_round_trips = 2 * (time.monotonic() - began)  # a request takes one, and a handshake two

@@ -43,16 +43,18 @@ class Incoming(io.RawIOBase):
 
 def body_of(stream: AnyStream, outcome: LoggedWork) -> str:
     """Read the body of an HTTP response; ConnectionError if the other side closed instead."""
-    response = begin_response(Incoming(stream))
-    outcome.result = f"HTTP {response.status}"
-    body = response.read(LIMIT)
+    response, body = read_response(stream, outcome)
     if response.getheader("Content-Encoding") == "gzip":
         body = zlib.decompressobj(16 + zlib.MAX_WBITS).decompress(body, LIMIT)  # 16: gzip's header
     return body.decode("utf-8", "replace")
 
 
-def begin_response(incoming: Incoming) -> http.client.HTTPResponse:
-    """Read the head of a response; read the body from the returned object."""
-    response = http.client.HTTPResponse(incoming)  # type: ignore[arg-type]
-    response.begin()
-    return response
+def read_response(stream: AnyStream, outcome: LoggedWork) -> tuple[http.client.HTTPResponse, bytes]:
+    """Return a response's head, and up to `LIMIT` bytes of its body.
+
+    It is closed here, also after an error. If the garbage collector closed it, Python could print a traceback.
+    """
+    with http.client.HTTPResponse(Incoming(stream)) as response:  # type: ignore[arg-type]
+        response.begin()
+        outcome.result = f"HTTP {response.status}"
+        return response, response.read(LIMIT)

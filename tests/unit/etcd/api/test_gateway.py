@@ -37,12 +37,11 @@ def test_one_slow_handshake_does_not_inflate_the_timeout(
         return answer
 
     # The handshake takes 0.7 s, and each answer `answer_seconds`.
-    answer = SimpleNamespace(status=200, read=lambda most: b"{}")
+    answer = SimpleNamespace(status=200), b"{}"
     stream = SimpleNamespace(handshake=lambda: takes(0.7), send=lambda data: None, begin=lambda: None)
     monkeypatch.setattr(gateway, "time", SimpleNamespace(monotonic=lambda: clock[0]))
     monkeypatch.setattr(gateway, "stream_over", lambda *args: stream)
-    monkeypatch.setattr(gateway, "Incoming", lambda stream: stream)
-    monkeypatch.setattr(gateway, "begin_response", lambda incoming: takes(answer_seconds, answer))
+    monkeypatch.setattr(gateway, "read_response", lambda *_: takes(answer_seconds, answer))
     tunnel: Any = SimpleNamespace(settimeout=timeouts.append)
     client = gateway.Gateway(tunnel, Any, "10.0.0.1")  # type: ignore[arg-type]
 
