@@ -6,7 +6,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from hashlib import sha256
-from os.path import commonprefix
+from itertools import takewhile
 from pathlib import Path
 
 from ...desired.inventory.model import ClusterSpec
@@ -174,7 +174,12 @@ class OtherKeys:
     def prefixes(self) -> list[bytes]:
         """One prefix for each first byte, as long as possible: `/app/a`, `/app/b` and `x1` give `/app/` and `x1`."""
         by_first_byte = grouped((key[0], key) for key in (*self.missing, *self.different))
-        return sorted(commonprefix(keys) or b"" for keys in by_first_byte.values())  # noqa: RUF071 (keys, not paths)
+        return sorted(map(_common_prefix, by_first_byte.values()))
+
+
+def _common_prefix(keys: Sequence[bytes]) -> bytes:
+    agreeing = takewhile(lambda pair: pair[0] == pair[1], zip(min(keys), max(keys), strict=False))
+    return bytes(byte for byte, _ in agreeing)
 
 
 def read_digests(database: Path) -> Digests:
