@@ -314,7 +314,7 @@ def test_report_gives_the_reason_when_no_member_answers(
     store.unavailable = dict.fromkeys(("n1", "n2", "n3"), ConnectionRefusedError("refused"))
     events: list[Event] = []
     with with_canary(session(events), RESTART_PLAN) as canary:
-        until(lambda: canary.trouble)
+        until(lambda: canary.trouble.startswith("n1"))  # the members fail in any order
     assert canary.report
     assert (canary.report.acknowledged, canary.report.why) == (0, "n1: refused")
 
