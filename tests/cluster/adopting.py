@@ -81,7 +81,7 @@ def traffic(lab, installer, folder, *, wait=0.2, pause=PAUSE):
     with writing(lab, folder, retry=True, wait=wait, pause=pause, scheme=installer.scheme) as logs:
         yield logs
     for mode, log in logs.items():
-        assert (len(log.acked) > 30, log.failed) == (True, []), mode
+        assert (len(log.acked) > 30, log.failed) == (True, []), (mode, log.failed[:3])
         for node in lab.nodes:
             words = installers.etcdctl(node, installer, "get", "--prefix", f"{mode}/").split()
             stored = dict(zip(words[::2], words[1::2], strict=True))

@@ -133,6 +133,9 @@ class Client:
         mtimes = tuple(path.stat().st_mtime_ns for path in (authorities, credential))
         if mtimes != self.loaded_mtimes:
             self.context = ssl.create_default_context(cafile=str(authorities))
+            self.context.verify_flags &= (
+                ~ssl.VERIFY_X509_STRICT
+            )  # as in Go: other tools' certificates lack extensions
             self.context.load_cert_chain(credential)
             self.loaded_mtimes = mtimes
         parts = urlsplit(url)

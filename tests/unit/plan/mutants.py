@@ -71,7 +71,7 @@ def _excluded_parts(node: ast.AST) -> list[ast.AST]:
             return list(node.decorator_list)
         case ast.Subscript(ast.Name("Literal")):
             return [node]
-        case ast.If(ast.Name("TYPE_CHECKING")) | ast.AnnAssign(annotation=ast.Name("TypeAlias")):
+        case ast.If(ast.Name("TYPE_CHECKING")) | ast.TypeAlias():
             return [node]
         case ast.AnnAssign():
             return [node.annotation]
