@@ -31,10 +31,11 @@ def advise_undoing(member: HostEvidence, working: Sequence[HostEvidence]) -> Fix
     suspects = set(member.changed).difference(member.edited)  # a later edit may be the operator's repair
     if places := [*_changed_options(member, options, suspects), *_changed_flags(member, flags, suspects)]:
         return by_hand(f"undo the difference in {' and in '.join(places)}").then(start)
+    if working and not (options or flags) and member.unit.get("NeedDaemonReload") == "yes":  # it is undone
+        return start.which("loads the edited unit")
     if member.edited and not _would_use_other_data(member):
         return when(f"because {member.edited[0]} has changed since that error", start)
-    is_undone = working and not (options or flags) and member.unit.get("NeedDaemonReload") == "yes"
-    return start.which("loads the edited unit") if is_undone else NO_FIX
+    return NO_FIX
 
 
 def _would_use_other_data(member: HostEvidence) -> bool:
