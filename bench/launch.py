@@ -8,7 +8,7 @@ the peak of what it becomes, and the bench itself is bigger than some things it 
 
 import json
 import os
-import select
+import signal
 import sys
 import time
 
@@ -21,9 +21,8 @@ def count_processes() -> int:
 
 def watch_memory(pid: int) -> int:
     """Wait until a process ends, and return its peak memory. The figure of `wait4` includes its children."""
-    ended = os.pidfd_open(pid)
     peak = 0
-    while not select.select([ended], [], [], 0.05)[0]:
+    while not signal.sigtimedwait([signal.SIGCHLD], 0.05):
         with open(f"/proc/{pid}/status", encoding="ascii") as file:  # noqa: PTH123 (pathlib would cost memory)
             peak = next((int(line.split()[1]) * 1024 for line in file if line.startswith("VmHWM:")), peak)
     return peak
@@ -35,7 +34,8 @@ def main(result: str, argv: list[str]) -> None:
     began = time.monotonic()
     # A user's Python compiles a module once, whatever this shell says.
     env = {name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"}
-    pid = os.posix_spawnp(argv[0], argv, env)
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGCHLD])  # so that it stays pending for `watch_memory`
+    pid = os.posix_spawnp(argv[0], argv, env, setsigmask=())
     own_peak = watch_memory(pid)
     _, status, usage = os.wait4(pid, 0)
     figures = {
