@@ -226,6 +226,7 @@ def require_complete(path: Path, check: TrailerCheck) -> Sums:
     return Sums(check.size, check.sha256)
 
 
+_CLOSED_BY_ETCD = "use of closed network connection"
 _ERROR_PREFIX = re.compile(r"^(?:Error: |[-\d]+ [:.\d]+ C \| )")
 """The prefix of an error from etcdctl, or from etcd 3.4: `2024-01-31 12:00:00.123456 C | `."""
 
@@ -234,9 +235,10 @@ def main_error_line(text: str) -> str:
     """Return the most useful line of etcd's or etcdutl's output: a logged error, or else the first plain line.
 
     Errors at level info are skipped: etcd uses it for harmless ones, such as a host without a default route.
+    So is a connection that etcd has closed itself: it may log that before the reason why it exits.
     """
     lines = [without_secrets(line.strip()) for line in text.splitlines() if line.strip()]
-    logged = [error for line in lines if (error := _logged_error(line))]
+    logged = [error for line in lines if (error := _logged_error(line)) and _CLOSED_BY_ETCD not in error]
     plain = [_ERROR_PREFIX.sub("", line) for line in lines if not line.startswith("{")]
     return (logged or plain or ["no message"])[0]
 

@@ -101,3 +101,9 @@ def test_most_relevant_line_of_etcd_output_is_picked() -> None:
     assert main_error_line(f'{no_route}\n{{"level":"fatal","error":"unknown cipher"}}\n') == "unknown cipher"
     assert main_error_line("bad value\nUsage:\n") == "bad value"
     assert main_error_line("") == "no message"
+
+
+def test_a_connection_that_etcd_closes_as_it_exits_is_not_the_cause():
+    closed = '{"level":"warn","error":"read tcp 127.0.0.1:1->127.0.0.1:2: use of closed network connection"}'
+    fatal = '{"level":"fatal","msg":"listener failed","error":"a cipher is missing"}'
+    assert main_error_line(f"{closed}\n{fatal}") == "a cipher is missing"
