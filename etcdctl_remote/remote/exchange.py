@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import BinaryIO, Protocol
+from typing import BinaryIO, Protocol, cast
 
 from ..local.background import start_thread
 
@@ -177,7 +177,8 @@ class Feed:
         """
         while data := self.read():
             try:
-                self.channel.sendall(self.piece(data))
+                # paramiko slices off what it has sent. That would copy the rest of plain bytes for each packet.
+                self.channel.sendall(cast(bytes, memoryview(self.piece(data))))
             except OSError, EOFError:
                 return
             if self.sent:
