@@ -17,7 +17,7 @@ from ...plan.requests.choice import member_api
 from ...remote.host import Host
 from ...values.groups import grouped
 from .comparison import Comparison
-from .stall import prepare_hash
+from .stall import prepare_hashes
 
 CURRENT_REVISION = 0  # the revision number that asks a member for the hash at its current revision
 ROUNDS = 3
@@ -39,7 +39,7 @@ def group_by_hashes(session: Session, state: ClusterState, comparison: Compariso
     """Group the serving members by their hashes. One that gives no comparable hash is skipped."""
     # The furthest member chooses the revision. A member that has lost writes never reaches it, and so cannot agree.
     names = sorted(comparison.serving, key=lambda name: (-state.endpoints[name].revision, name))
-    obstacles = {name: why for name in names if (why := prepare_hash(session.fleet.hosts[name], state))}
+    obstacles = prepare_hashes(session.fleet, state, names)
     names = [name for name in names if name not in obstacles]
     if len(names) == 1:
         obstacles[names.pop()] = "no other member can compute a hash"

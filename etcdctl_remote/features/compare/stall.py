@@ -4,6 +4,7 @@ etcd reads what is not in memory one page at a time. For 1 GiB that took 10 to 2
 host reads the file first. `python -m bench --part sizes` measures what clients see.
 """
 
+from collections.abc import Collection
 from dataclasses import dataclass
 
 from ... import scripts
@@ -11,6 +12,7 @@ from ...errors import Failed, Unreachable, message_without_host
 from ...observed.member.member_state import CORRUPT, Endpoint
 from ...observed.state import ClusterState
 from ...plan.requests.choice import member_api
+from ...remote.fleet import Fleet
 from ...remote.host import Command, Host
 from ...values import untrusted
 from ...values.quantities import size
@@ -37,6 +39,12 @@ class Resources:
     """Bytes of memory that can cache files."""
     cores: float
     """At most 1, because a hash uses one core."""
+
+
+def prepare_hashes(fleet: Fleet, state: ClusterState, names: Collection[str]) -> dict[str, str]:
+    """Prepare these members side by side, which delays no write. Return why some must not compute a hash, by node."""
+    obstacles = fleet.each(lambda host: prepare_hash(host, state), names, "prepare the hashes")
+    return {name: why for name, why in obstacles.items() if why}
 
 
 def prepare_hash(host: Host, state: ClusterState) -> str:

@@ -10,7 +10,7 @@ from ..auth import node_users
 from ..backups.drill import describe
 from ..backups.stored.manifest import Content
 from ..backups.trial_member import Compacted, read_content_at
-from ..compare.stall import prepare_hash
+from ..compare.stall import prepare_hashes
 from ..patroni import old_keys
 from .revisions import first_revision
 
@@ -36,8 +36,8 @@ def verify_members(
         return
     lowest_revision = min(endpoint.revision for endpoint in state.endpoints.values())
     revision = first_revision(backup.revision, command) if backup else lowest_revision
-    obstacles = session.fleet.each(lambda host: prepare_hash(host, state), clients, "prepare the hashes")
-    why_no_hash = next(filter(None, obstacles.values()), "")
+    obstacles = prepare_hashes(session.fleet, state, clients)
+    why_no_hash = next(iter(obstacles.values()), "")
     if why_no_hash:
         session.ui.tell(
             f"the members are compared only by their number of keys, because on one of them {why_no_hash}"
