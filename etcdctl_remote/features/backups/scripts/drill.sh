@@ -34,8 +34,8 @@ enter_own_directory() {
 }
 
 remove_own_directory() {
-  if read -r etcd <pid && [ "/proc/$etcd/cwd" -ef . ]; then
-    kill -9 "$etcd"
+  if [ "/proc/$!/cwd" -ef . ]; then
+    kill -9 $!
     wait
   fi 2>/dev/null
   cd / && rm -rf -- "$own"

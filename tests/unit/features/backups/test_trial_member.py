@@ -143,6 +143,36 @@ def test_system_failure_does_not_mark_the_snapshot_unrestorable(tmp_path: Path, 
     assert type(caught.value) is Failed
 
 
+def test_damaged_pages_end_a_restore_that_would_never_end(tmp_path: Path) -> None:
+    pid_file = tmp_path / "restoring"
+    stub(
+        tmp_path / "bin",
+        "etcdutl",
+        f"""[ "$2" = status ] || {{ echo $$ >{pid_file}; exec sleep 600; }}
+        until [ -s {pid_file} ]; do sleep 0.01; done
+        echo "Error: page 7 is its own child" >&2; exit 1""",
+    )
+    with pytest.raises(Unrestorable, match="page 7 is its own child"):
+        run_drill_script(tmp_path)
+    assert not Path("/proc", pid_file.read_text().strip()).exists()
+    assert list((tmp_path / "drills").iterdir()) == []
+
+
+@pytest.mark.parametrize(
+    ("ending", "kind", "message"),
+    [
+        ('echo "Error: expected sha256" >&2; exit 1', Unrestorable, "expected sha256"),
+        ('echo "Error: no space left on device" >&2; exit 1', NoRoom, "no space left"),
+        ("kill -9 $$", Failed, "restored: the restore was killed by signal 9"),
+    ],
+)
+def test_sound_pages_do_not_hide_a_failed_restore(tmp_path: Path, ending, kind, message) -> None:
+    stub(tmp_path / "bin", "etcdutl", f'[ "$2" != status ] || exit 0\n{ending}')
+    with pytest.raises(Failed, match=message) as caught:
+        run_drill_script(tmp_path)
+    assert type(caught.value) is kind
+
+
 def test_drill_on_a_node_reserves_disk_space_for_the_member(tmp_path: Path) -> None:
     """The member may use the same disk, and etcd exits if it has no room for its next log segment."""
     (tmp_path / "x.db").touch()

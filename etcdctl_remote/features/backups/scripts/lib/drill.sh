@@ -27,15 +27,16 @@ require_free() {
   }
 }
 
+# $1 the file with the output of the program that has just failed
 failed() {
   code=$?
   [ "$code" -lt 129 ] || {
     echo "the restore was killed by signal $((code - 128)), possibly for lack of memory" >&2
     exit 1
   }
-  cat said >&2 || exit 1
-  ! grep -Eqi "no space left|quota exceeded" said || exit 28
-  [ "$code" -lt 126 ] && ! grep -Eqi "$host_errors" said || exit 1
+  cat "$1" >&2 || exit 1
+  ! grep -Eqi "no space left|quota exceeded" "$1" || exit 28
+  [ "$code" -lt 126 ] && ! grep -Eqi "$host_errors" "$1" || exit 1
   exit 65
 }
 
@@ -48,39 +49,39 @@ alone() {
   env -i PATH="$PATH" "$@" 4>&-
 }
 
-# shellcheck disable=SC2086 # `$idle` is a command with its flags, or nothing
-try() {
-  rm -f said
-  alone nice -n 19 $idle "$@" >said 2>&1 || failed
+# $1 a file for the output; then a program. Starts it as the process `$!`. If this shell is killed, `pid` still names it.
+# shellcheck disable=SC2016,SC2086 # the inner shell expands its script; `$idle` is a command with its flags, or nothing
+begin() {
+  output=$1
+  shift
+  env -i PATH="$PATH" ETCD_UNSUPPORTED_ARCH=arm64 sh -c 'echo $$ >pid; exec "$@"' sh \
+    nice -n 19 $idle "$@" 4>&- >"$output" 2>&1 &
 }
 
-# $1 the snapshot, $2 whether the caller has checked its checksum
+# $1 the snapshot, $2 whether the caller has checked its checksum. Its pages are checked during the restore, and that
+# verdict comes first: a restore of damaged pages may never end.
+# shellcheck disable=SC2086 # `$idle` as above
 restore_snapshot() {
   tool=$programs/etcdutl
   [ -x "$tool" ] || tool=$programs/etcdctl
-  try "$tool" snapshot status "$1"
-  try "$tool" snapshot restore "$1" --skip-hash-check="$2" --data-dir=data --name=drill \
+  begin restoring "$tool" snapshot restore "$1" --skip-hash-check="$2" --data-dir=data --name=drill \
     --initial-cluster=drill=http://drill:1 --initial-advertise-peer-urls=http://drill:1
+  alone nice -n 19 $idle "$tool" snapshot status "$1" >said 2>&1 || failed said
+  wait $! 2>/dev/null || failed restoring
 }
 
 # Returns once it answers. Even a single member waits for an election timeout, so that is short.
 start_etcd() {
-  (
-    exec 4>&-
-    # shellcheck disable=SC2016,SC2086 # the inner shell expands its script; `$idle` as above
-    alone ETCD_UNSUPPORTED_ARCH=arm64 sh -c 'echo $$ >pid; exec "$@"' sh \
-      nice -n 19 $idle "$programs/etcd" --name=drill --data-dir=data --quota-backend-bytes=-1 \
-      --heartbeat-interval=10 --election-timeout=100 \
-      --listen-client-urls=unixs://localhost:0 --advertise-client-urls=unixs://localhost:0 --listen-peer-urls=unix://peer:0 \
-      --initial-cluster=drill=http://drill:1 --initial-advertise-peer-urls=http://drill:1 --client-cert-auth \
-      --cert-file="$pki/server.crt" --key-file="$pki/server.key" --trusted-ca-file="$pki/ca.crt"
-  ) >log 2>&1 &
-  etcd=$!
+  begin log "$programs/etcd" --name=drill --data-dir=data --quota-backend-bytes=-1 \
+    --heartbeat-interval=10 --election-timeout=100 \
+    --listen-client-urls=unixs://localhost:0 --advertise-client-urls=unixs://localhost:0 --listen-peer-urls=unix://peer:0 \
+    --initial-cluster=drill=http://drill:1 --initial-advertise-peer-urls=http://drill:1 --client-cert-auth \
+    --cert-file="$pki/server.crt" --key-file="$pki/server.key" --trusted-ca-file="$pki/ca.crt"
   until [ -S localhost:0 ] && ask --command-timeout=5s get etcdctl-remote --limit=1 >/dev/null 2>said; do
-    kill -0 "$etcd" 2>/dev/null || {
+    kill -0 $! 2>/dev/null || {
       exit_reason >said
-      wait "$etcd"
-      failed
+      wait $! 2>/dev/null
+      failed said
     }
     ! rejection >&2 || exit 1
     { sleep 0.1 2>/dev/null || sleep 1; } 4>&-
@@ -109,7 +110,7 @@ print_content() {
 # A member can serve reads from data on which every write times out. An alarm rejects writes, but is no damage.
 test_write() {
   set -- put /etcdctl-remote/drill ok
-  ask "$@" >/dev/null 2>said || { ask alarm disarm && ask "$@"; } >/dev/null 2>said || failed
+  ask "$@" >/dev/null 2>said || { ask alarm disarm && ask "$@"; } >/dev/null 2>said || failed said
 }
 
 # $1 what `temporary_root` takes, $2 the revision to compact to first, or 0
