@@ -174,6 +174,82 @@ def test_drill_reads_a_snapshot_with_auth_on_as_root(programs: Release, tmp_path
     assert (report.auth, report.content.keys) == (True, 1)
 
 
+def snapshot_after(release: Path, folder: Path, *commands: str) -> Path:
+    """Save a new member's snapshot after these commands. `{lease}` is a lease of two seconds, the shortest that etcd grants."""
+    with running_etcd(release, folder / "data") as (process, client):
+        assert wait_for_leader(process, client)
+
+        def etcdctl(words: str) -> str:
+            argv = [release / "etcdctl", f"--endpoints=http://{client}", *words.split()]
+            return subprocess.run(argv, cwd=folder, check=True, capture_output=True, text=True).stdout
+
+        lease = etcdctl("lease grant 2").split()[1]
+        with subprocess.Popen(
+            [release / "etcdctl", f"--endpoints=http://{client}", "lease", "keep-alive", lease],
+            stdout=subprocess.DEVNULL,
+        ) as renewing:
+            try:
+                for words in (*commands, "snapshot save saved.db"):
+                    etcdctl(words.format(lease=lease))
+            finally:
+                renewing.kill()
+    return folder / "saved.db"
+
+
+SLOW_ETCDCTL = """{etcdctl} "$@" || exit
+case "$*" in *"get etcdctl-remote --limit=1"*)
+  while {etcdctl} $(echo "$*" | sed 's/get etcdctl-remote/get leader/') | grep -q leader; do sleep 0.1; done
+esac"""
+"""Returns from the drill's first request only when the key `leader` has expired."""
+
+
+def slowed(release: Path, folder: Path) -> Path:
+    """Return programs with which a drill is as slow as on a very busy computer."""
+    write_stub(folder, "etcdctl", SLOW_ETCDCTL.format(etcdctl=release / "etcdctl"))
+    for program in {"etcd", "etcdutl"} & {path.name for path in release.iterdir()}:
+        (folder / program).symlink_to(release / program)
+    return folder
+
+
+LEASED = ("put a 1", "put leader n1 --lease={lease}")
+
+
+@pytest.mark.parametrize("version", FOR_TESTS)
+def test_a_lease_that_expires_in_a_slow_drill_changes_no_result(
+    programs: Release, tmp_path: Path, version: str
+) -> None:
+    release = programs(version)
+    snapshot = snapshot_after(release, tmp_path, *LEASED)
+    content = drill_locally(slowed(release, tmp_path / "slow"), snapshot, tmp_path / "drills").content
+    assert (content.revision, content.keys) == (3, 2)
+    assert content == drill_locally(release, snapshot, tmp_path / "drills").content
+
+
+def test_a_slow_drill_gives_no_verdict_if_an_expiry_hides_the_hash(programs: Release, tmp_path: Path) -> None:
+    """etcd 3.4 cannot hash the revision of a compaction once there is a later one."""
+    release = programs("3.4.23")
+    snapshot = snapshot_after(release, tmp_path, *LEASED, "compact 3")
+    with pytest.raises(Failed, match="a lease expired in the restored data") as caught:
+        drill_locally(slowed(release, tmp_path / "slow"), snapshot, tmp_path / "drills")
+    assert type(caught.value) is Failed  # and not its subclass Unrestorable
+
+
+@pytest.mark.parametrize("version", FOR_TESTS)
+@pytest.mark.parametrize(
+    ("commands", "revision", "keys"),
+    [((), 1, 0), (("put a 1", "put b 1", "del b", "compact 4 --physical"), 4, 1)],
+    ids=["no write", "deletion compacted"],
+)
+def test_drill_finds_a_revision_that_no_key_has(
+    programs: Release, tmp_path: Path, version: str, commands: tuple[str, ...], revision: int, keys: int
+) -> None:
+    release = programs(version)
+    content = drill_locally(
+        release, snapshot_after(release, tmp_path, *commands), tmp_path / "drills"
+    ).content
+    assert (content.revision, content.keys) == (revision, keys)
+
+
 DRILL = """
 import sys
 from pathlib import Path

@@ -59,14 +59,15 @@ begin() {
 }
 
 # $1 the snapshot, $2 whether the caller has checked its checksum. Its pages are checked during the restore, and that
-# verdict comes first: a restore of damaged pages may never end.
+# verdict comes first: a restore of damaged pages may never end. Sets `status` to what that check prints.
 # shellcheck disable=SC2086 # `$idle` as above
 restore_snapshot() {
   tool=$programs/etcdutl
   [ -x "$tool" ] || tool=$programs/etcdctl
   begin restoring "$tool" snapshot restore "$1" --skip-hash-check="$2" --data-dir=data --name=drill \
     --initial-cluster=drill=http://drill:1 --initial-advertise-peer-urls=http://drill:1
-  alone nice -n 19 $idle "$tool" snapshot status "$1" >said 2>&1 || failed said
+  alone nice -n 19 $idle "$tool" snapshot status "$1" -w json >said 2>&1 || failed said
+  status=$(cat said)
   wait $! 2>/dev/null || failed restoring
 }
 
@@ -88,21 +89,38 @@ start_etcd() {
   done
 }
 
-# $1 a revision. Prints the hash, and the number of keys. 860 MB of small values took 12 s.
-holds() {
-  ask endpoint hashkv --rev="$1" -w json &&
-    ask get "" --prefix --limit=1 --keys-only --rev="$1" -w json
+# $1 a key, $2 JSON. Prints the number that it has for that key.
+number_in() {
+  # shellcheck disable=SC2020 # POSIX wants both sets equally long
+  printf '%s\n' "$2" | tr ',{}' '\n\n\n' | sed -n "s/^\"$1\"://p"
+}
+
+# Sets `revision` to the snapshot's, and `hash` to the hash there. 860 MB of small values took 12 s. The member's own
+# revision would not do: it rises as soon as a lease expires.
+hash_snapshot() {
+  revision=$(number_in revision "$status")
+  [ "$revision" -ge 0 ] 2>/dev/null || {
+    echo "$tool does not report the revision of the snapshot: $status" >&2
+    exit 1
+  }
+  [ "$revision" -gt 0 ] || revision=1
+  ! hash=$(ask endpoint hashkv --rev="$revision" -w json 2>/dev/null) || return 0
+  # The last write is compacted, so only "the newest" can be hashed.
+  hash=$(ask endpoint hashkv -w json) || exit
+  compacted=$(number_in compact_revision "$hash")
+  [ "${compacted:-0}" -le "$revision" ] || revision=$compacted
+  [ "$(number_in revision "$hash")" = "$revision" ] || {
+    echo "the computer is so busy that a lease expired in the restored data before it was read" >&2
+    exit 1
+  }
 }
 
 # $1 the revision to compact to first, or 0
 print_content() {
-  # shellcheck disable=SC2020 # POSIX wants both sets equally long
-  revision=$(ask endpoint status -w json | tr ',{}' '\n\n\n' | sed -n 's/^"revision"://p')
   [ "$1" = 0 ] || ask compact --physical "$1" >/dev/null || exit
-  echo "$revision"
-  # Older versions hash the revision of a compaction only as "the newest".
-  content=$(holds "$revision" 2>/dev/null) || content=$(holds 0) || exit
-  printf '%s\n' "$content"
+  hash_snapshot
+  printf '%s\n' "$revision" "$hash"
+  ask get "" --prefix --limit=1 --keys-only --rev="$revision" -w json || exit
   ask alarm list || exit
   ! ask --user=etcdctl-remote-probe:none get x 2>&1 | grep -q 'authentication failed' || echo 'Authentication Status: true'
 }
