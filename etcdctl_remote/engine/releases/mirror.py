@@ -2,6 +2,7 @@
 
 import http.client
 import netrc
+import ssl
 import urllib.error
 import urllib.request
 from base64 import b64encode
@@ -26,7 +27,8 @@ def ask(
     if start:
         headers["Range"] = f"bytes={start}-"
     request = urllib.request.Request(url, headers=headers)  # noqa: S310 (the inventory allows only http(s))
-    opener = urllib.request.build_opener(_BasicAuth(url, login, visit))
+    https = urllib.request.HTTPSHandler(context=_tls_context())
+    opener = urllib.request.build_opener(https, _BasicAuth(url, login, visit))
     with log_work(urlsplit(url).hostname, "GET a file of a release") as outcome:
         try:
             answer: http.client.HTTPResponse = opener.open(request, timeout=timeout)
@@ -34,6 +36,13 @@ def ask(
             outcome.result = f"HTTP {error.code}"
             raise
     return answer
+
+
+def _tls_context() -> ssl.SSLContext:
+    """Verify a server as curl does. Python's strict mode rejects many private CAs, as those of `openssl req -x509`."""
+    context = ssl.create_default_context()
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    return context
 
 
 def proxy_note(url: str) -> str:

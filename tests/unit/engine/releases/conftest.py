@@ -28,27 +28,36 @@ def pauses(monkeypatch: pytest.MonkeyPatch) -> list[float]:
 
 @pytest.fixture
 def tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> ssl.SSLContext:
-    """A server certificate for the loopback that this process trusts."""
+    """A server certificate for the loopback, from a trusted CA without key usage or key identifiers, as private ones are."""
+    ca_key = ec.generate_private_key(ec.SECP256R1())
     key = ec.generate_private_key(ec.SECP256R1())
-    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "mirror")])
     now = datetime.datetime.now(datetime.UTC)
-    certificate = (
-        x509.CertificateBuilder(name, name, key.public_key(), x509.random_serial_number())
-        .not_valid_before(now - datetime.timedelta(minutes=5))
-        .not_valid_after(now + datetime.timedelta(hours=1))
-        .add_extension(
-            x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]), critical=False
+
+    def name(text):
+        return x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, text)])
+
+    def issue(subject, subject_key, extension) -> bytes:
+        certificate = (
+            x509.CertificateBuilder(
+                name("ca"), name(subject), subject_key.public_key(), x509.random_serial_number()
+            )
+            .not_valid_before(now - datetime.timedelta(minutes=5))
+            .not_valid_after(now + datetime.timedelta(hours=1))
+            .add_extension(extension, critical=False)
+            .sign(ca_key, hashes.SHA256())
         )
-        .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
-        .sign(key, hashes.SHA256())
-    )
+        return certificate.public_bytes(serialization.Encoding.PEM)
+
+    ca_file = tmp_path / "ca.pem"
+    ca_file.write_bytes(issue("ca", ca_key, x509.BasicConstraints(ca=True, path_length=0)))
+    monkeypatch.setenv("SSL_CERT_FILE", str(ca_file))
+    loopback = x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))])
     pem = tmp_path / "mirror.pem"
     none = serialization.NoEncryption()
     pem.write_bytes(
-        certificate.public_bytes(serialization.Encoding.PEM)
+        issue("mirror", key, loopback)
         + key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, none)
     )
-    monkeypatch.setenv("SSL_CERT_FILE", str(pem))
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(pem)
     return context
