@@ -175,7 +175,7 @@ def test_drill_reads_a_snapshot_with_auth_on_as_root(programs: Release, tmp_path
 
 
 def snapshot_after(release: Path, folder: Path, *commands: str) -> Path:
-    """Save a new member's snapshot after these commands. `{lease}` is a lease of two seconds, the shortest that etcd grants."""
+    """Save a new member's snapshot after these commands. `{lease}` is the shortest lease that etcd grants."""
     with running_etcd(release, folder / "data") as (process, client):
         assert wait_for_leader(process, client)
 

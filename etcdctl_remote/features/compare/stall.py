@@ -42,7 +42,7 @@ class Resources:
 
 
 def prepare_hashes(fleet: Fleet, state: ClusterState, names: Collection[str]) -> dict[str, str]:
-    """Prepare these members side by side, which delays no write. Return why some must not compute a hash, by node."""
+    """Prepare these members side by side: they go on writing meanwhile. Return why some must not hash, by node."""
     obstacles = fleet.each(lambda host: prepare_hash(host, state), names, "prepare the hashes")
     return {name: why for name, why in obstacles.items() if why}
 

@@ -45,6 +45,8 @@ programs=$1
 need=$3
 place=$5
 umask 077
+# If memory runs out, as for damaged pages, the kernel ends the test and not the host's member.
+{ echo 1000 >/proc/self/oom_score_adj; } 2>/dev/null
 enter_own_directory
 gzip -cdf | cat >snapshot || exit 28
 restore_snapshot snapshot false
