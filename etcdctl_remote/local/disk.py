@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from ..errors import Failed, Refused
-from . import durable
+from . import durable, presence
 from .background import in_parallel
 
 PARTIAL = ".partial-"
@@ -22,7 +22,7 @@ _WRITERS = 4
 
 def make_directory(path: Path) -> None:
     """Create a directory and its parents with mode 0700, unless it exists."""
-    if path.is_dir():
+    if presence.is_dir(path):
         return
     make_directory(path.parent)
     path.mkdir(mode=0o700, exist_ok=True)
@@ -61,7 +61,7 @@ def put(path: Path, content: bytes) -> None:
 
 def delete_key(path: Path) -> None:
     """Delete a file, durably; nothing to do if there is none."""
-    if path.exists():
+    if presence.exists(path):
         path.unlink()
         durable.sync_folder(path.parent)
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
 from ..errors import UsageError
-from ..local import disk, durable, gitignore
+from ..local import disk, durable, gitignore, presence
 from ..values.secret import Secret
 
 MAX_BYTES = 256 << 20
@@ -50,9 +50,9 @@ def _walk(root: Path, folder: Path) -> Iterator[tuple[str, bytes | str]]:
         name = str(path.relative_to(root))
         if path.name.startswith(disk.PARTIAL) or path.name == _FINDER_FILE or name in (_LOCK, gitignore.FILE):
             continue
-        if path.is_symlink():
+        if presence.is_symlink(path):
             yield name, str(path.readlink())
-        elif path.is_dir():
+        elif presence.is_dir(path):
             yield from _walk(root, path)
         else:
             yield name, path.read_bytes()
@@ -133,6 +133,6 @@ def write(archive: StoreArchive, root: Path) -> None:
             path.symlink_to(content)
         else:
             disk.write_new_file(path, content)
-    subfolders = [path for path in root.rglob("*") if path.is_dir() and not path.is_symlink()]
+    subfolders = [path for path in root.rglob("*") if presence.is_dir(path) and not presence.is_symlink(path)]
     for folder in (*subfolders, root):
         durable.sync_folder(folder)

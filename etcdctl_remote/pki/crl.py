@@ -16,6 +16,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
 from ..errors import UsageError
+from ..local import presence
 from . import chain
 from .authority import RESTORE, Authority, Credential
 from .inspect import is_ca
@@ -205,7 +206,7 @@ def read(directory: Path, document: object) -> Revocations:
 
     A damaged list would make the members refuse every connection, so it is refused here.
     """
-    files = {name: path.read_bytes() for name in FILES.values() if (path := directory / name).exists()}
+    files = {name: path.read_bytes() for name in FILES.values() if presence.exists(path := directory / name)}
     try:
         entries = tuple(_entry(fields) for fields in document) if isinstance(document, list) else ()
     except (ValueError, KeyError, TypeError) as error:

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from ..desired.inventory.model import ExternalSpec
 from ..errors import Failed, Refused, UsageError
-from ..local import disk, gitignore
+from ..local import disk, gitignore, presence
 from ..local.debug_log import HERE, log_work
 from ..values.secret import Secret
 from . import formats
@@ -121,7 +121,7 @@ class RequestFolder:
                 signed[request.label] = credential
             else:
                 description = str(request)
-                if (self.path / name).exists():
+                if presence.exists(self.path / name):
                     description += f" (not signed yet: the existing {name} answers an earlier request)"
                 missing[f"{request.label}.csr"] = description
                 unanswered[request.label] = keyed_csr
@@ -151,7 +151,7 @@ class RequestFolder:
     def _read_answer(self, request: Request, keyed_csr: KeyedCsr, now: datetime) -> Credential | None:
         """Read the answer to a request; None if there is none for this key. ValueError says what is wrong."""
         path = self.path / f"{request.label}.crt"
-        answer = formats.read(path) if path.exists() else ()
+        answer = formats.read(path) if presence.exists(path) else ()
         return accept_answer(keyed_csr, request, answer, now) if any(map(keyed_csr.is_for, answer)) else None
 
     def _write_requests(self, unanswered: Mapping[str, KeyedCsr]) -> None:

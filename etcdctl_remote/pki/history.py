@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
-from ..local import disk
+from ..local import disk, presence
 from . import reading
 from .clients import issued, passwords
 from .generation import Generation
@@ -86,12 +86,12 @@ def parts(root: Path, generation: Generation) -> dict[str, str]:
 
 def _contents(paths: Iterable[Path]) -> list[bytes]:
     with reading.explain_disk_errors():
-        return [path.read_bytes() for path in paths if path.exists()]
+        return [path.read_bytes() for path in paths if presence.exists(path)]
 
 
 def read(root: Path) -> StoreHistory:
     """Read a store's history; UsageError if it is damaged."""
-    if not (root / FILE).exists():
+    if not presence.exists(root / FILE):
         return StoreHistory()
     with reading.explain_disk_errors(), reading.open_record(root / FILE) as fields:
         states = frozenset(Stamp(int(number), str(content)) for number, content in fields["states"])

@@ -16,6 +16,7 @@ from typing import Any
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..errors import UsageError
+from ..local import presence
 from ..values.secret import Login, Secret
 from . import chain, crl, shared_secrets
 from .authority import RESTORE, Authority, Credential, plain_name
@@ -125,7 +126,7 @@ def find_current(root: Path) -> Path | None:
     """Find the current generation; None if there is none yet."""
     link = root / "current"
     numbers = list_numbered(root / "generations")
-    if link.is_symlink():
+    if presence.is_symlink(link):
         target = root / link.readlink()
         if target.parent.name != "generations" or target.name not in numbers:
             raise UsageError(
@@ -265,7 +266,7 @@ def read_authority(path: Path, opener: Opener) -> Authority:
     """Read one CA. An unencrypted key is checked against the certificate now, an encrypted one on decryption."""
     key, key_file = _ca_key(path, opener)
     external_marker = path.with_suffix(f".{OUTSIDE}")
-    ca = Authority(read_required(path), key, str(key_file), is_external=external_marker.exists())
+    ca = Authority(read_required(path), key, str(key_file), is_external=presence.exists(external_marker))
     try:
         may_sign = is_ca(ca.parsed)
         has_wrong_key = isinstance(key, Secret) and not key_matches(ca.parsed, key)

@@ -8,7 +8,7 @@ run continues.
 from pathlib import Path
 
 from ..errors import Failed
-from ..local import disk
+from ..local import disk, presence
 from ..values.secret import Secret
 from . import reading
 from .clients import passwords
@@ -73,8 +73,8 @@ def _protections(path: Path) -> set[str]:
     """Return the `PROTECTION` of each file of a key. An external or lost key has no file; a killed run may leave two."""
     plain = path.with_suffix(".key")
     sealed = path.with_suffix(f".{reading.SEALED}")
-    protections = {"none"} if plain.exists() else set()
-    if sealed.exists():
+    protections = {"none"} if presence.exists(plain) else set()
+    if presence.exists(sealed):
         protections.add("passphrase" if by_passphrase(sealed.read_bytes()) else "age")
     return protections
 

@@ -31,7 +31,7 @@ from pathlib import Path
 
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Refused, UsageError
-from ..local import disk, gitignore
+from ..local import disk, gitignore, presence
 from ..values.secret import Secret
 from . import backup_key, external, reading, shared_secrets
 from .authority import Authority, Credential
@@ -203,7 +203,7 @@ class Store:
         with self._explain_write_errors():
             if generation.unsaved_changes:
                 self._save(generation)
-            elif not (self.root / "current").is_symlink():
+            elif not presence.is_symlink(self.root / "current"):
                 self._restore_link()
 
     def record_formed(self, token: str, formed: Formed) -> None:
@@ -211,7 +211,7 @@ class Store:
         place = reading.formed_at(self.root, token)
         content = {"cluster_id": f"{formed.cluster_id:x}", "seen": formed.seen.isoformat()}
         with self._explain_write_errors(), disk.hold_lock(self.root / ".lock"):
-            if not place.exists():
+            if not presence.exists(place):
                 disk.make_directory(place.parent)
                 disk.write_tree(place, {reading.FORMED: json.dumps(content, indent=1).encode() + b"\n"})
 
@@ -242,7 +242,7 @@ class Store:
             disk.make_directory(self.root)
             gitignore.ignore(self.root)
         with self._explain_write_errors(), disk.hold_lock(self.root / ".lock"):
-            if not (self.root / backup_key.FILE).exists():
+            if not presence.exists(self.root / backup_key.FILE):
                 disk.put(self.root / backup_key.FILE, backup_key.new())
         return backup_key.read(self.root)
 

@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import Any
 
 from ..errors import Failed, UsageError
-from ..local import durable
+from ..local import durable, presence
 from ..observed.state import clock
 from ..values.secret import redact_all
 from . import events
@@ -179,7 +179,7 @@ def _missing_newline(descriptor: int) -> bytes:
 def boot() -> str:
     """Return this computer's boot id, or an empty string. Values of `clock` are comparable only within one boot."""
     path = Path("/proc/sys/kernel/random/boot_id")
-    return path.read_text("ascii").strip() if path.is_file() else ""
+    return path.read_text("ascii").strip() if presence.is_file(path) else ""
 
 
 def operator() -> str:

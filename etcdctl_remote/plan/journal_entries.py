@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from ..errors import UsageError
+from ..local import presence
 
 Entry = dict[str, Any]
 Tell = Callable[[str], None]
@@ -112,7 +113,7 @@ def journal_path(inventory: Path) -> Path:
 def read_lines(path: Path) -> Iterator[str]:
     """Yield a journal's lines; none if there is no such file. UsageError if it cannot be read."""
     try:
-        if path.exists():
+        if presence.exists(path):
             with path.open(encoding="utf-8", errors="replace") as file:
                 yield from (line.rstrip("\n") for line in file)
     except OSError as error:
@@ -183,7 +184,7 @@ def entry(line: str) -> Entry | None:
 def read_backwards(path: Path) -> Iterator[str]:
     """Yield a file's lines, the last one first, without loading the whole file; none if there is no file."""
     try:
-        if not path.exists():
+        if not presence.exists(path):
             return
         with path.open("rb") as file:
             offset = file.seek(0, os.SEEK_END)

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ..errors import HostKeyRefused
-from ..local import durable
+from ..local import durable, presence
 from .ssh_config import KnownKey, Server
 
 _appending = threading.Lock()  # makes looking a key up and recording it one step
@@ -196,14 +196,14 @@ def append(server: Server, offered: OfferedKey, host: str) -> None:
         if not added_meanwhile:
             stream.write(line_for(file, server, offered))
             stream.flush()
-            if file.is_file():  # it may be /dev/null
+            if presence.is_file(file):  # it may be /dev/null
                 durable.sync(stream.fileno())
 
 
 def line_for(file: Path, server: Server, offered: OfferedKey) -> bytes:
     """The line to add. It starts with a newline if the file does not end with one."""
     with file.open("rb") as stream:
-        size = stream.seek(0, os.SEEK_END) if file.is_file() else 0  # it may be /dev/null
+        size = stream.seek(0, os.SEEK_END) if presence.is_file(file) else 0  # it may be /dev/null
         stream.seek(max(0, size - 1))
         gap = b"\n" if size and stream.read(1) != b"\n" else b""
     key = base64.b64encode(offered.blob).decode()
@@ -214,7 +214,7 @@ def unknown_key_error(offered: OfferedKey, server: Server, host: str) -> HostKey
     """Say what was offered, where we looked, and the ways to trust it."""
     files = ", ".join(str(file) for file in server.known_hosts)
     folder = server.known_hosts[0].parent
-    make_folder = "" if folder.is_dir() else f"mkdir -p -m 700 {shlex.quote(str(folder))} && "
+    make_folder = "" if presence.is_dir(folder) else f"mkdir -p -m 700 {shlex.quote(str(folder))} && "
     scan = f"{make_folder}ssh-keyscan -p {server.port} {server.host} >> {shlex.quote(str(server.known_hosts[0]))}"
     or_scan = f", or (without a jump host) run `{scan}`"
     if server.alias or server.proxy_command:

@@ -4,6 +4,7 @@ import base64
 from pathlib import Path
 
 from ..desired.inventory.encoding import read_bounded
+from ..local import presence
 
 MAGIC = b"openssh-key-v1\0"  # the first bytes of a private key in OpenSSH's format
 
@@ -11,7 +12,7 @@ MAGIC = b"openssh-key-v1\0"  # the first bytes of a private key in OpenSSH's for
 def may_exist(path: Path) -> bool:
     """False only if the file is certainly missing. An error, such as a denied permission, is reported when it is read."""
     try:
-        return path.exists()
+        return presence.exists(path)
     except OSError:
         return True
 

@@ -18,6 +18,7 @@ from pathlib import Path
 from ..desired.inventory.model import SshSpec
 from ..desired.inventory.ssh_target import SshTarget
 from ..errors import UsageError
+from ..local import presence
 
 DEFAULT_IDENTITIES = ("id_rsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519", "id_ed25519_sk")
 """The keys that OpenSSH tries if its configuration names none, in its order."""
@@ -372,7 +373,9 @@ def paths_in_line(config: SshConfig, keyword: str, token_values: Mapping[str, st
     files = list[Path]()
     while words:
         longest_first = range(len(words), 0, -1)
-        length = next((count for count in longest_first if _path_of(words[:count], token_values).exists()), 1)
+        length = next(
+            (count for count in longest_first if presence.exists(_path_of(words[:count], token_values))), 1
+        )
         if words[0] != "none":
             files.append(_path_of(words[:length], token_values))
         del words[:length]

@@ -12,6 +12,7 @@ from invoke.exceptions import Exit
 
 from ..engine.session.cache import work_folder
 from ..engine.session.task_policy import read_policy, upkeep_policy
+from ..local import presence
 from ..values.ending import Ending
 from .runner.flags import command, helps
 from .runner.inventory_choice import choose_inventory
@@ -300,4 +301,4 @@ def _show(inventory: str, output: str) -> None:
 def _program() -> Path:
     """Return how a crontab line calls this program: by its full path if that is known, because cron has a short PATH."""
     program = Path(sys.executable).with_name("etcdctl-remote")
-    return program if program.is_file() else Path(program.name)
+    return program if presence.is_file(program) else Path(program.name)

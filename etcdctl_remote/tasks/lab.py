@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 
 from ..errors import UsageError
+from ..local import presence
 from .runner.flags import command, helps
 from .runner.running import changing_without_question, screen
 
@@ -39,7 +40,7 @@ def lab_up(
     existing = lab_module.find(name)
     if existing is None:
         _require_writable(lab_module.DEFAULT_STATE)
-    has_inventory = existing is not None and existing.inventory.is_file()
+    has_inventory = existing is not None and presence.is_file(existing.inventory)
     started = lab_module.up(name, lab_module.Shape(nodes=nodes, os=os), say=out.note)
     outcome = "kept as it was" if has_inventory else "written"
     out.result(
@@ -102,7 +103,7 @@ def _import_lab() -> ModuleType:
 
 
 def _require_writable(folder: Path) -> None:
-    place = folder if folder.exists() else folder.absolute().parent
+    place = folder if presence.exists(folder) else folder.absolute().parent
     if not os.access(place, os.W_OK | os.X_OK):
         raise UsageError(
             f"cannot store the lab's files in {folder.absolute()}: {place.absolute()} is not writable",

@@ -10,6 +10,7 @@ from invoke.context import Context
 from ..engine.session.cache import work_folder
 from ..engine.session.task_policy import rebuild_policy, upkeep_policy
 from ..errors import UsageError
+from ..local import presence
 from ..values.commands import TaskCall
 from ..values.ending import Ending
 from .runner.allow import parse_allowed
@@ -194,7 +195,7 @@ def _restore_keys(
 
 def _lasting_name(source: str, name: str) -> str:
     """Name a backup for a later run: `latest` may then be another one, and a URL may hold a password."""
-    return source if Path(source).is_file() else name
+    return source if presence.is_file(Path(source)) else name
 
 
 def choose_backup(

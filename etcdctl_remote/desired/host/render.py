@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ...errors import UsageError
+from ...local import presence
 from ...values.untrusted import CONTROL
 from ..etcd import logs
 from ..inventory.model import ClusterSpec, NodeSpec, Version
@@ -36,7 +37,7 @@ def templates() -> Path:
     """Find the templates: inside the installed package, or at the top of a checkout."""
     package = Path(__file__).resolve().parents[2]
     inside = package / "templates"
-    return inside if inside.is_dir() else package.parent / "templates"
+    return inside if presence.is_dir(inside) else package.parent / "templates"
 
 
 def unit_source() -> str:

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from ...errors import UsageError
+from ...local import presence
 from . import init, value_checks
 
 _SECTION = re.compile(r"\[(?P<group>[\w.-]+)(?::(?P<kind>vars|children))?\]\s*([#;].*)?")
@@ -152,7 +153,7 @@ def _unused_names() -> tuple[str, str]:
     cluster = "etcd"
     file = "inventory.yaml"
     number = 1
-    while Path(file).exists() or Path("certs", cluster).exists():
+    while presence.exists(Path(file)) or presence.exists(Path("certs", cluster)):
         number += 1
         cluster = f"etcd-{number}"
         file = f"{cluster}.yaml"

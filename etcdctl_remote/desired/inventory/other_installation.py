@@ -4,6 +4,7 @@ import shlex
 from collections.abc import Iterable
 from itertools import count
 
+from ...local import presence
 from . import value_checks
 from .abilities import allows, is_managed
 from .model import ClusterSpec
@@ -16,7 +17,7 @@ def advise_both_ways(cluster: ClusterSpec) -> str:
 
 
 def advise_attaching(cluster: ClusterSpec) -> str:
-    if cluster.source.exists() and not is_managed(cluster):
+    if presence.exists(cluster.source) and not is_managed(cluster):
         return "run `status`, which names the repair"
     inventory = new_inventory_path(cluster, "attached")
     return (
@@ -28,7 +29,7 @@ def advise_attaching(cluster: ClusterSpec) -> str:
 def advise_replacing(cluster: ClusterSpec) -> str:
     """Say how to discard that etcd and deploy a new one. `init` comes first, unless `deploy` can use this inventory."""
     commands = "`deploy --replace`"
-    if not (allows(cluster, "deploy") and cluster.source.exists()):
+    if not (allows(cluster, "deploy") and presence.exists(cluster.source)):
         inventory = new_inventory_path(cluster, "new")
         init = f"init --cluster {cluster.name} {_node_flags(cluster)} -i {inventory}"
         commands = f"`{init}`, then `deploy --replace -i {inventory}`"
@@ -46,7 +47,7 @@ def new_inventory_path(cluster: ClusterSpec, suffix: str) -> str:
     numbers = count(2)
     stem = f"{path.stem}-{suffix}"
     name = stem
-    while path.exists():
+    while presence.exists(path):
         path = path.with_name(f"{name}.yaml")
         name = f"{stem}-{next(numbers)}"
     return shlex.quote(str(path))

@@ -13,6 +13,7 @@ from typing import Any
 import pydantic
 
 from ... import errors
+from ...local import presence
 from ...local.installed import page
 from ...values.secret import redact_quotes
 from ..etcd import settings
@@ -120,7 +121,7 @@ def refuse_ansible(path: Path, task: str, name: str) -> None:
     from . import ansible  # noqa: PLC0415 (its advice needs the code that writes inventories)
 
     try:
-        text = _read_text(path) if path.is_file() else ""
+        text = _read_text(path) if presence.is_file(path) else ""
     except errors.UsageError:
         return
     data = read_tree(text).data

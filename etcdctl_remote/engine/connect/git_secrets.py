@@ -11,7 +11,7 @@ from pathlib import Path
 from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
 from ...errors import UsageError
-from ...local import gitignore
+from ...local import gitignore, presence
 from ...pki.clients import delivery
 from ...pki.clients.applications import stem
 from ...pki.clients.issued import read_register
@@ -91,7 +91,7 @@ def _application_folders(root: Path) -> Iterator[SecretFolder]:
 def _tracked_secrets(folder: SecretFolder) -> list[str]:
     with suppress(OSError, subprocess.TimeoutExpired):
         place = folder.path.resolve(strict=True)
-        if any((above / ".git").exists() for above in (place, *place.parents)):
+        if any(presence.exists(above / ".git") for above in (place, *place.parents)):
             git = ["git", "-C", str(place), "-c", "core.fsmonitor="]  # run no repository's fsmonitor hook
             argv = [*git, "ls-files", "-z", "--", *folder.secrets]
             process = subprocess.run(argv, capture_output=True, timeout=SECONDS, check=False)  # noqa: S603 (no shell)

@@ -17,7 +17,7 @@ from ...desired.etcd import release as names
 from ...desired.inventory.encoding import as_ascii
 from ...desired.inventory.model import ReleaseSpec, Version
 from ...errors import Failed, Problem, UsageError
-from ...local import disk, durable
+from ...local import disk, durable, presence
 from ...local.background import start_in_background
 from ...plan.steps.install import Origin
 from .download import BY_HAND, CHUNK, Download, Say, host_of
@@ -49,7 +49,7 @@ def acquire(release: ReleaseSpec, version: Version, arch: str, cache: Path, say:
     url = names.archive_url(release, version, arch)
     path = _prepare_cache_path(release, version, arch, cache)
     expected = _get_expected_sum(release, version, arch, path, say)
-    if path.exists():
+    if presence.exists(path):
         archive = _hash_archive(path)
         if archive.sha256 == expected:
             return archive
@@ -104,7 +104,7 @@ def find_cached(release: ReleaseSpec, version: Version, arch: str, cache: Path) 
             return None
     path = _prepare_cache_path(release, version, arch, cache)
     expected = names.pinned_checksum(release, version, arch) or _read_sum_beside(path)
-    if not expected or not path.exists():
+    if not expected or not presence.exists(path):
         return None
     archive = _hash_archive(path)
     return archive if archive.sha256 == expected else None
@@ -119,7 +119,7 @@ def check_availability(release: ReleaseSpec, version: Version, arch: str, cache:
         return f"{_verify_local(release, version, arch).path} exists and has the right checksum"
     path = _prepare_cache_path(release, version, arch, cache)
     expected = _get_expected_sum(release, version, arch, path, say)
-    if path.exists() and _hash_archive(path).sha256 == expected:
+    if presence.exists(path) and _hash_archive(path).sha256 == expected:
         return f"{path} exists and has the right checksum"
     url = names.archive_url(release, version, arch)
     if release.fetched_by_hosts:  # this computer may not reach their mirror
@@ -144,7 +144,7 @@ def _prepare_cache_path(release: ReleaseSpec, version: Version, arch: str, cache
 
 def _verify_local(release: ReleaseSpec, version: Version, arch: str) -> Archive:
     path = names.local_archive(release, version, arch)
-    if not path.is_file():
+    if not presence.is_file(path):
         hint = "put the archive there, or fix `release.archive` ({version} and {arch} are filled in)"
         raise UsageError(f"{path}: there is no such archive (etcd {version}, {arch})", hint)
     expected = names.pinned_checksum(release, version, arch)
@@ -184,7 +184,7 @@ def _get_expected_sum(release: ReleaseSpec, version: Version, arch: str, path: P
     """
     if pinned := names.pinned_checksum(release, version, arch):
         return pinned
-    cached_sum = _read_sum_beside(path) if path.exists() else None
+    cached_sum = _read_sum_beside(path) if presence.exists(path) else None
     url = names.sums_url(release, version)
     if not url.startswith("https://"):
         hint = f"use https, or set the checksum in the inventory: `release.sha256: {{{path.name}: …}}`"

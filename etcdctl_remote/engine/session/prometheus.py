@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from ...errors import UsageError
-from ...local import durable
+from ...local import durable, presence
 
 PREFIX = "etcdctl_remote"
 MODE = 0o644  # readable by everyone, because the collector runs as another user
@@ -19,9 +19,9 @@ Sample = tuple[str, Mapping[str, str], float]
 
 def require_writable(path: Path) -> None:
     """Refuse a file that cannot be written, before any work is done."""
-    if path.is_dir():
+    if presence.is_dir(path):
         raise _unwritable(path, "it is a directory")
-    if not path.parent.is_dir():
+    if not presence.is_dir(path.parent):
         raise _unwritable(path, f"there is no directory {path.parent}")
     if not os.access(path.parent, os.W_OK | os.X_OK):
         raise _unwritable(path, f"{path.parent} is not writable")

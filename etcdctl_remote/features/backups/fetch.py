@@ -18,6 +18,7 @@ from ...desired.inventory.model import ClusterSpec, Version
 from ...engine.session.task_policy import BackupRecord
 from ...errors import Damaged, Problem, Refused, UsageError, message_without_host
 from ...etcd.files.stored_cluster import stored_cluster
+from ...local import presence
 from ...local.spool import refuse_full
 from ...pki.archive import MAX_BYTES
 from ...pki.copies import Certificates
@@ -102,9 +103,9 @@ def locate_backup(
         store, name = open_backup_file(text, cluster.source, ask)
         return (store,), name
     path = Path(text).expanduser()
-    if "/" in text and path.is_dir():
+    if "/" in text and presence.is_dir(path):
         fix = "name a file in it"
-        if (path / "member/snap").is_dir() or (path / "snap").is_dir():
+        if presence.is_dir(path / "member/snap") or presence.is_dir(path / "snap"):
             fix = (
                 f"make a snapshot of its database and log with `salvage --from {shlex.quote(text)} --out saved.db`, "
                 "and use that file"
@@ -112,7 +113,7 @@ def locate_backup(
         raise UsageError.unchanged(
             f"{text} is a folder", f"{fix}; `latest` searches the locations in `backup.to`"
         )
-    if "/" in text or path.is_file():
+    if "/" in text or presence.is_file(path):
         return (Folder(path.absolute().parent),), path.name
     return open_backup_stores(cluster, ask), text
 
@@ -226,7 +227,7 @@ class Fetcher:
 
 def is_plain_file(text: str) -> bool:
     """Whether `--from` names an unencrypted file on this computer."""
-    is_path = Path(text).expanduser().is_file() or ("/" in text and ":" not in text)
+    is_path = presence.is_file(Path(text).expanduser()) or ("/" in text and ":" not in text)
     return is_path and not text.endswith(SEALED)
 
 

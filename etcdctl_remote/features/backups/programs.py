@@ -14,6 +14,7 @@ from ...desired.host.build_host_spec import programs
 from ...desired.inventory.model import ReleaseSpec, Version
 from ...engine.releases.acquire import Archive, acquire, find_cached
 from ...errors import Failed, UsageError
+from ...local import presence
 
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "arm64": "arm64"}
 """etcd's name for each architecture, by its name on Linux or macOS."""
@@ -40,7 +41,7 @@ def unpack_local_programs(
         return None
     folder = cache / "programs" / archive.sha256[:16]
     try:
-        if not folder.is_dir():
+        if not presence.is_dir(folder):
             _unpack(archive.path, programs(version), folder)
     except OSError as error:
         raise Failed(
@@ -74,7 +75,7 @@ def _unpack(archive: Path, names: tuple[str, ...], folder: Path) -> None:
                 with (partial / name).open("wb") as file:
                     shutil.copyfileobj(content, file)
                 (partial / name).chmod(0o755)
-        if not folder.is_dir():
+        if not presence.is_dir(folder):
             partial.rename(folder)
     finally:
         shutil.rmtree(partial, ignore_errors=True)

@@ -36,6 +36,7 @@ from ...engine.session.progress import StageReporter
 from ...engine.session.session import Session
 from ...errors import Damaged, Failed, Problem, Refused, UsageError
 from ...etcd.files.revisions import Revisions
+from ...local import presence
 from ...local.background import start_in_background
 from ...local.disk import hold_lock
 from ...observed.data.v2_store import HOLDS_NO_V2, is_v2_on
@@ -329,7 +330,7 @@ def refuse_locked_out(cluster: ClusterSpec) -> None:
     An identity that cannot be used at all, for example because it has a passphrase, is refused for that reason.
     """
     identity = cluster.backup.identity
-    if not cluster.backup.encrypt or identity is None or not identity.exists():
+    if not cluster.backup.encrypt or identity is None or not presence.exists(identity):
         return
     read_identities(identity)
     probe = encrypt(Secret(b"probe"), cluster.backup.encrypt)

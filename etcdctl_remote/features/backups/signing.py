@@ -5,6 +5,7 @@ from dataclasses import replace
 from ...desired.inventory.abilities import has_store
 from ...engine.session.session import Session
 from ...errors import Problem
+from ...local import presence
 from ...pki.backup_key import FILE
 from ...plan.events import BackedUp
 from .stored.manifest import Manifest
@@ -19,7 +20,7 @@ def sign_and_record(session: Session, manifest: Manifest) -> Manifest:
     try:
         store = session.certs.store()
         key_file = store.root / FILE
-        key_is_new = not key_file.exists()
+        key_is_new = not presence.exists(key_file)
         signer = store.ensure_backup_signer(needs_certificates=has_store(session.cluster))
         manifest = sign_manifest(manifest, signer)
         if key_is_new and not has_store(session.cluster):  # attached: it has no certificates to back up

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
-from ...local import disk
+from ...local import disk, presence
 from ...pki.archive import StoreArchive, pack, tree
 from ...pki.keyring import Passphrase, encrypt
 from ...pki.store import Store
@@ -23,10 +23,10 @@ def backup(
             f"there are no certificates of {cluster.name} on this computer: nothing to back up",
             f"they are expected in {store.root}",
         )
-    if out.exists() or out.is_symlink():
+    if presence.exists(out) or presence.is_symlink(out):
         raise UsageError(f"{out} already exists; nothing was written", "choose another --out")
-    if not out.parent.is_dir() or not os.access(out.parent, os.W_OK | os.X_OK):
-        why = "is not writable" if out.parent.is_dir() else "is not a folder"
+    if not presence.is_dir(out.parent) or not os.access(out.parent, os.W_OK | os.X_OK):
+        why = "is not writable" if presence.is_dir(out.parent) else "is not a folder"
         raise UsageError(
             f"--out {out}: {out.parent} {why}; nothing was written",
             "choose a file in a folder that you can write to",

@@ -7,13 +7,13 @@ import os
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
-from os.path import exists  # Path.exists raises if permission is denied
+from os.path import exists  # `presence` raises if permission is denied
 from pathlib import Path
 
 from cryptography import x509
 
 from ...errors import Refused, UsageError
-from ...local import gitignore, shared_files
+from ...local import gitignore, presence, shared_files
 from ...local.disk import explain_write_errors
 from ...local.shared_files import ExistingFile
 from ...pki import chain
@@ -40,8 +40,8 @@ class Bundle:
     def refuse_others(self) -> None:
         """Refuse to overwrite anything but earlier versions of these files, or to change a file's owner."""
         nearest = next(place for place in (self.folder, *self.folder.parents) if exists(place))  # noqa: PTH110
-        if not nearest.is_dir() or not os.access(nearest, os.W_OK | os.X_OK):
-            problem = "is not writable" if nearest.is_dir() else "is not a folder"
+        if not presence.is_dir(nearest) or not os.access(nearest, os.W_OK | os.X_OK):
+            problem = "is not writable" if presence.is_dir(nearest) else "is not a folder"
             raise UsageError(
                 f"--out {self.folder}: {nearest} {problem}", "choose a folder that you can write to"
             )

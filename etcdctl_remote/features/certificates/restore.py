@@ -13,7 +13,7 @@ from pathlib import Path
 from ...desired.inventory.encoding import read_bounded
 from ...desired.inventory.model import ClusterSpec
 from ...errors import UsageError
-from ...local import disk, durable, gitignore
+from ...local import disk, durable, gitignore, presence
 from ...pki import backup_key
 from ...pki.archive import MAX_BYTES, Tree, tree, unpack, write
 from ...pki.clients import delivery, issued
@@ -41,7 +41,7 @@ def restore(
             "use that cluster's inventory, or another backup",
         )
     archive = replace(archive, tree={**signing_key_file(store.root), **archive.tree})
-    if store.root.exists() and tree(store.root) == archive.tree:
+    if presence.exists(store.root) and tree(store.root) == archive.tree:
         return ""
     with staging_store(store) as restored:
         write(archive, restored.root)
@@ -69,7 +69,7 @@ def signing_key_file(root: Path) -> Tree:
     Stores that were moved aside are searched too: a killed run may have left nothing at `root`.
     """
     candidates = (store / backup_key.FILE for store in (root, *moved_aside(root)))
-    key = next(filter(Path.is_file, candidates), None)
+    key = next(filter(presence.is_file, candidates), None)
     return {backup_key.FILE: key.read_bytes()} if key else {}
 
 
@@ -99,7 +99,7 @@ def _refuse_unfit(cluster: ClusterSpec, restored: Store, source: Path, *, moving
 def swap_in(store: Store, partial: Path, now: datetime) -> str:
     """Replace the store by the one in `partial`, which first gets the old one's client certificates. Say what was done."""
     carried_over = carry_over(store.root, replace(store, root=partial), now)
-    if carried_over and store.root.exists() and tree(store.root) == tree(partial):
+    if carried_over and presence.exists(store.root) and tree(store.root) == tree(partial):
         return ""  # those certificates were the only difference
     summary = _rename(store, partial, now)
     return ". ".join((summary, *carried_over, *plain_copy_warnings(store)))
@@ -108,12 +108,12 @@ def swap_in(store: Store, partial: Path, now: datetime) -> str:
 def _rename(store: Store, partial: Path, now: datetime) -> str:
     """Swap with two renames. If the run is killed between them, the next finds no store, and only does the second."""
     root = store.root
-    if not root.exists():
+    if not presence.exists(root):
         partial.rename(root)
         durable.sync_folder(root.parent)
         return f"{root} restored"
     aside = root.with_name(f"{root.name}{ASIDE}{now:%Y%m%dT%H%M%S}")
-    while aside.exists():  # another store was moved aside in the same second
+    while presence.exists(aside):  # another store was moved aside in the same second
         aside = aside.with_name(f"{aside.name}+")
     with disk.hold_lock(root / ".lock"):
         gitignore.ignore(root)

@@ -13,6 +13,7 @@ from ... import scripts
 from ...desired.host.spec import FileSpec
 from ...desired.inventory.model import ClientSpec
 from ...errors import Failed, Refused
+from ...local import presence
 from ...observed.host.file_state import PathState
 from ...remote.host import Command, Host
 from ...values import untrusted
@@ -93,9 +94,9 @@ def observe_on_this_computer(client: ClientSpec) -> Delivered:
     current = Path(client.to, CURRENT)
     loaded = Path(client.to, LOADED)
     try:
-        if not current.exists():
+        if not presence.exists(current):
             return Delivered()
-        contents = {path.name: path.read_bytes() for path in current.iterdir() if path.is_file()}
+        contents = {path.name: path.read_bytes() for path in current.iterdir() if presence.is_file(path)}
         current_set = _linked_set(current)
         loaded_set = _linked_set(loaded)
     except OSError as error:
@@ -109,4 +110,4 @@ def observe_on_this_computer(client: ClientSpec) -> Delivered:
 
 
 def _linked_set(link: Path) -> str:
-    return str(link.readlink()) if link.is_symlink() else "other"  # not a link: matches no set
+    return str(link.readlink()) if presence.is_symlink(link) else "other"  # not a link: matches no set

@@ -11,7 +11,7 @@ from ... import scripts
 from ...desired.inventory.client_checks import STATIC_POD
 from ...desired.inventory.model import ClientSpec
 from ...errors import CommandFailed
-from ...local import disk, gitignore
+from ...local import disk, gitignore, presence
 from ...plan.step import Progress
 from ...plan.steps.node import Remove, WriteFiles
 from ...remote.files import write
@@ -72,7 +72,9 @@ class WriteFolder:
 
 
 def _sets_in(folder: Path) -> list[Path]:
-    return [path for path in folder.iterdir() if re.fullmatch("[0-9a-f]{16}", path.name) and path.is_dir()]
+    return [
+        path for path in folder.iterdir() if re.fullmatch("[0-9a-f]{16}", path.name) and presence.is_dir(path)
+    ]
 
 
 @dataclass(frozen=True)

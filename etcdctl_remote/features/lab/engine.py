@@ -13,6 +13,7 @@ from docker.errors import DockerException
 from requests.exceptions import RequestException
 
 from ...errors import Failed
+from ...local import presence
 from .machine import Say, ensure_program, quiet, sh
 
 LOG = Path("/var/log/etcdctl-remote-engine.log")
@@ -57,7 +58,7 @@ def start(say: Say = quiet) -> None:
     ensure_program("iptables", "iptables", say=say)
     _check_iptables()
     say(f"starting the container engine (log: {LOG})")
-    if Path("/run/systemd/system").is_dir():
+    if presence.is_dir(Path("/run/systemd/system")):
         sh(["systemctl", "start", "docker"])
         _await_engine(None)
     else:

@@ -20,6 +20,7 @@ from docker.models.networks import Network
 from docker.types import IPAMConfig, IPAMPool, Ulimit
 
 from ...errors import Failed, TimedOut
+from ...local import presence
 from . import image
 from .engine import connect
 from .machine import max_open_files
@@ -107,7 +108,7 @@ def _cgroups(client: DockerClient, os_name: str) -> dict[str, Any]:
     tree = Path("/sys/fs/cgroup")
     if str(client.info().get("CgroupVersion", "1")) == "1" and os_name != "debian12":
         tree /= "unified"
-        if not tree.is_dir():
+        if not presence.is_dir(tree):
             raise Failed(f"{os_name} needs cgroup v2, and this machine has only v1", "use --os debian12")
     return {"cgroupns": "host", "binds": [f"{tree}:/sys/fs/cgroup:rw"]}
 
@@ -122,7 +123,7 @@ def _create_network(
     for attempt in range(40):  # a subnet may be taken, so try 10.201.X.0 to 10.240.X.0 in turn
         subnet4 = ipaddress.IPv4Network(f"10.{201 + (seed[0] + attempt) % 40}.{seed[1]}.0/24")
         subnet6 = ipaddress.IPv6Network(f"fd{seed[2]:02x}:{seed[3:5].hex()}:{seed[5:7].hex()}:{attempt}::/64")
-        ipv6_choices = (True, False) if Path("/proc/net/if_inet6").exists() else (False,)
+        ipv6_choices = (True, False) if presence.exists(Path("/proc/net/if_inet6")) else (False,)
         for with_ipv6 in ipv6_choices:
             pools = [IPAMPool(subnet=str(subnet4))]
             if with_ipv6:
@@ -220,7 +221,11 @@ def _run_by_nsenter(node: LabNode, argv: Sequence[str]) -> tuple[str, str, int] 
     container = node.handle()
     state = container.attrs["State"]
     groups = Path(f"/proc/{state['Pid']}/cgroup")
-    if state["Status"] != "running" or not groups.is_file() or str(container.id) not in groups.read_text():
+    if (
+        state["Status"] != "running"
+        or not presence.is_file(groups)
+        or str(container.id) not in groups.read_text()
+    ):
         return None
     namespaces = ("--mount", "--uts", "--ipc", "--net", "--pid", "--root", "--wd")
     # A shell waits for the command. nsenter would stop with it when a shutdown stops all processes, and never go on.

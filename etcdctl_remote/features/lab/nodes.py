@@ -14,6 +14,7 @@ from docker.errors import APIError
 from docker.models.containers import Container
 
 from ...errors import Failed, Refused, UsageError
+from ...local import presence
 from ...values.quantities import pluralize
 from . import access, image
 from .engine import connect_if_running
@@ -136,17 +137,17 @@ def _reuse(lab: Lab, shape: Shape, version: str, say: Say) -> Lab:
             f"lab {lab.name} already exists, with {description}",
             f"to delete it, run `lab.down --name {lab.name}`",
         )
-    if not lab.key.is_file():
+    if not presence.is_file(lab.key):
         raise Refused(
             f"lab {lab.name} has lost its files ({lab.state})",
             f"to delete it, run `lab.down --name {lab.name}`",
         )
     each(lab.hosts, lambda node: node.handle().start())
     each(lab.hosts, await_boot)
-    if not lab.inventory.is_file():
+    if not presence.is_file(lab.inventory):
         access.write_inventory(lab, version)
     say(f"lab {lab.name} already exists: {_summary(lab)}")
-    if not lab.password.is_file():
+    if not presence.is_file(lab.password):
         say(
             f"lab {lab.name} is from an older etcdctl-remote: its admin password is public, and other machines may "
             f"be able to reach it. Create it again: `lab.down --name {lab.name}`, then `lab.up --name {lab.name}`"
@@ -156,7 +157,11 @@ def _reuse(lab: Lab, shape: Shape, version: str, say: Say) -> Lab:
 
 def _summary(lab: Lab) -> str:
     nodes = ", ".join(f"{node.name} {node.address}" for node in lab.hosts)
-    return f"{nodes}; the sudo password of admin is in {lab.password}" if lab.password.is_file() else nodes
+    return (
+        f"{nodes}; the sudo password of admin is in {lab.password}"
+        if presence.is_file(lab.password)
+        else nodes
+    )
 
 
 def _finish_setup(lab: Lab, version: str) -> None:

@@ -6,6 +6,7 @@ from pathlib import Path
 from ...desired.client_config import TlsFiles, metrics_url
 from ...desired.inventory.model import ClusterSpec, url
 from ...errors import Refused, UsageError
+from ...local import presence
 from .files import CONFIG, files, header
 
 CERTIFICATE = TlsFiles("ca.crt", "prometheus.crt", "prometheus.key")
@@ -30,7 +31,7 @@ def write(cluster: ClusterSpec, folder: Path) -> MonitoringFiles:
     }
     texts = files(cluster, endpoints, CERTIFICATE)  # by file name
     try:
-        present = [name for name in texts if (folder / name).exists()]
+        present = [name for name in texts if presence.exists(folder / name)]
         own_header = header(cluster).encode()  # how our configuration for this cluster begins
         for_this_cluster = CONFIG in present and (folder / CONFIG).read_bytes().startswith(own_header)
         if present and not for_this_cluster:
@@ -46,5 +47,5 @@ def write(cluster: ClusterSpec, folder: Path) -> MonitoringFiles:
             f"--out {folder}: {error.strerror}", "give a folder that you can write to"
         ) from error
     https = any(metrics_url(cluster, endpoint).startswith("https:") for endpoint in endpoints.values())
-    lacks_certificate = https and not (folder / CERTIFICATE.key).exists()
+    lacks_certificate = https and not presence.exists(folder / CERTIFICATE.key)
     return MonitoringFiles(folder, tuple(texts), lacks_certificate)

@@ -16,6 +16,7 @@ from ...errors import Damaged, Failed, Problem
 from ...etcd.files.bbolt import Malformed
 from ...etcd.files.revisions import Revisions
 from ...etcd.files.stored_cluster import stored_cluster
+from ...local import presence
 from ...observed.diagnosis.split import describe_split
 from ...observed.state import ClusterState
 from ...plan.steps.snapshot import fetch_file
@@ -120,7 +121,7 @@ class _Downloads:
 
     def database(self, node: str) -> History:
         path = self.folder / node
-        if not path.exists():
+        if not presence.exists(path):
             fetch_file(
                 self.session.fleet.hosts[node], self.state.installed[node].data, path, lambda size: None
             )

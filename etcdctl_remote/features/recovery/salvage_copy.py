@@ -13,7 +13,7 @@ from ...desired.etcd import versions
 from ...desired.inventory.model import ReleaseSpec
 from ...engine.session.cache import cache_dir, work_folder
 from ...errors import Problem, Refused, UsageError
-from ...local import durable
+from ...local import durable, presence
 from ...values.quantities import size
 from ..backups.programs import unpack_local_programs
 from ..backups.salvage.files import MemberFiles, find_member_files, unpack_member_files
@@ -86,7 +86,7 @@ def _refuse_paths(request: CopyRequest) -> None:
         if path and not (os.path.isdir(path) or os.path.isfile(path)):  # noqa: PTH112, PTH113 (these never raise)
             raise UsageError(f"{flag} {path}: there is no such file or folder that your user can reach")
     out = request.out
-    if request.wal and not request.source.is_dir():
+    if request.wal and not presence.is_dir(request.source):
         raise UsageError("--wal cannot be used with an archive", "unpack it, and give both folders")
     if not os.access(out.parent, os.W_OK | os.X_OK):
         raise UsageError(f"--out {out}: {out.parent} is no folder that your user can write to")
@@ -100,7 +100,7 @@ def _refuse_paths(request: CopyRequest) -> None:
 
 
 def _find_files(request: CopyRequest, folder: Path, stage: Stage) -> MemberFiles:
-    if request.source.is_dir():
+    if presence.is_dir(request.source):
         return find_member_files(request.source, request.wal)
     with stage("unpack the archive", 0) as sent:
         return unpack_member_files(request.source, folder / "files", sent)
@@ -140,7 +140,7 @@ def _check_programs(folder: Path, minor: int) -> Path:
             f"--etcd {folder}: it has etcd 3.{program_minor}, but etcd 3.{minor} has written the data"
         )
     tools = ("etcdctl",) if program_minor < 6 else ("etcdctl", "etcdutl")  # 3.6 moved the restore
-    if missing := [name for name in tools if not (folder / name).is_file()]:
+    if missing := [name for name in tools if not presence.is_file(folder / name)]:
         raise UsageError(f"--etcd {folder}: it lacks {' and '.join(missing)}")
     return folder
 

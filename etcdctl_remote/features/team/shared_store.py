@@ -28,7 +28,7 @@ from ...engine.session.records import Records
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
 from ...errors import Failed, Problem, Refused, UsageError
-from ...local import disk, spool
+from ...local import disk, presence, spool
 from ...observed.host.change_record import Record, SharedCopy
 from ...pki import archive, history
 from ...pki.copies import Certificates
@@ -102,7 +102,7 @@ def _files(root: Path, *, requests: bool = False) -> archive.Tree:
 
     With `requests`, read the others instead: the requests that wait for an external CA, which stay in their folder.
     """
-    files = archive.tree(root) if root.exists() else {}
+    files = archive.tree(root) if presence.exists(root) else {}
     request_folders = ("pending/", "requests/")
     return {name: content for name, content in files.items() if name.startswith(request_folders) == requests}
 
@@ -123,7 +123,7 @@ def catch_up(session: Session, policy: TaskPolicy, records: Records) -> None:
     except Problem as problem:
         hint = f"; {problem.hint}" if problem.hint else ""
         session.ui.warn(f"the shared certificate store was not taken: {problem.what}{hint}")
-    if policy.backup and not root.exists() and records.last and records.last.shared:
+    if policy.backup and not presence.exists(root) and records.last and records.last.shared:
         raise _unvouched_refusal(session, records)  # the restore would make new CAs
 
 

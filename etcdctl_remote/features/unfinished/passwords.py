@@ -6,6 +6,7 @@ from contextlib import suppress
 from ...engine.session.session import Session, ask_first_member
 from ...errors import UsageError
 from ...etcd.api.gateway import MemberApi
+from ...local import presence
 from ...observed.clients.accounts import is_ours
 from ...observed.member.auth import client_of, user_names
 from ...pki.clients import passwords
@@ -45,7 +46,7 @@ def password_changes(session: Session) -> list[Finding]:
 def _stored_users(session: Session) -> Mapping[str, str]:
     """Return each client's user in this folder's store, if that is current and needs no passphrase."""
     store = session.certs.store()
-    if not session.access.outdated_parts and (store.root / passwords.FILE).exists():
+    if not session.access.outdated_parts and presence.exists(store.root / passwords.FILE):
         with suppress(UsageError):
             return {name: login.user for name, login in passwords.read(store).items()}
     return {}

@@ -18,6 +18,7 @@ from cryptography.hazmat.primitives.serialization import (
 )
 
 from ...etcd.api.stream import Stream
+from ...local import presence
 from ...pki import chain
 from ...pki.authority import Credential
 from ...pki.generation import Generation
@@ -161,7 +162,7 @@ def _load_credential(context: ssl.SSLContext, own: Credential) -> None:
     If the system allows, the file is in memory. Otherwise it is encrypted with a password that only this process
     knows. So even a killed run leaves no key behind.
     """
-    if hasattr(os, "memfd_create") and Path("/proc/self/fd").is_dir():
+    if hasattr(os, "memfd_create") and presence.is_dir(Path("/proc/self/fd")):
         with os.fdopen(os.memfd_create("pair"), "wb") as stream:
             stream.write(own.certificate_pem + own.key_pem.reveal)
             stream.flush()

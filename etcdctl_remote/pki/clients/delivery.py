@@ -54,7 +54,7 @@ class Holder:
     @property
     def folder_exists(self) -> bool:
         """Whether its folder still exists. If not, the files were moved, and the application is known only by name."""
-        return isdir(self.folder)  # noqa: PTH112 (Path.is_dir raises if permission is denied)
+        return isdir(self.folder)  # noqa: PTH112 (`presence` raises if permission is denied)
 
     @property
     def unwritable(self) -> bool:

@@ -12,6 +12,7 @@ from ...console.terminal.output import Output
 from ...desired.inventory import reader
 from ...engine.session.consent import Declined
 from ...errors import Problem, UsageError
+from ...local import presence
 from ..runner.inventory_choice import default_inventory
 from ..runner.printed_commands import program_name
 from .calls import Call
@@ -62,7 +63,7 @@ def _describe_inventory(inventory: str) -> str:
     """Name an inventory and, if it can be read, its cluster. A pipe is not read: the task could not read it again."""
     with suppress(Problem, OSError, RuntimeError):
         path = Path(inventory).expanduser()
-        if path.is_file():
+        if presence.is_file(path):
             return f"the cluster {reader.load(path).name} ({inventory})"
     return inventory
 

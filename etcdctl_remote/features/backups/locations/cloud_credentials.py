@@ -14,6 +14,7 @@ from pathlib import Path
 from ....desired.inventory.backup_locations import StoreAddress
 from ....desired.inventory.encoding import read_bounded
 from ....errors import UsageError
+from ....local import presence
 from ....values.untrusted import line
 
 _GOOGLE_LOGINS = (
@@ -70,10 +71,10 @@ def _check_google(place: StoreAddress, environ: Mapping[str, str], home: Path) -
     if first_set(other_variables, environ):
         return
     file = Path(environ.get(file_variable) or home / _GOOGLE_FILE)
-    if not environ.get(file_variable) and not file.is_file():
+    if not environ.get(file_variable) and not presence.is_file(file):
         raise refusal(place)
     with suppress(OSError, ValueError, LookupError, TypeError):  # the library reports a damaged file
-        if not file.is_file():
+        if not presence.is_file(file):
             return
         kind = json.loads(read_bounded(file))["type"]
         if kind not in ("service_account", "authorized_user"):

@@ -10,7 +10,7 @@ from typing import BinaryIO
 from ....desired.inventory import backup_locations
 from ....desired.inventory.model import ClusterSpec
 from ....errors import Failed
-from ....local import durable
+from ....local import durable, presence
 from ..stored.local_files import (
     PIECE,
     explain_errors,
@@ -44,12 +44,12 @@ class Folder:
         with explain_errors(
             f"{self.url}: cannot be listed", "check that it is a folder and that you can read it"
         ):
-            if not self.path.parent.is_dir():
+            if not presence.is_dir(self.path.parent):
                 raise Failed(
                     f"{self.url}: {self.path.parent} does not exist",
                     "if it is on a disk or a share, mount it",
                 )
-            entries = list(os.scandir(self.path)) if self.path.exists() else []
+            entries = list(os.scandir(self.path)) if presence.exists(self.path) else []
             regular = [entry for entry in entries if entry.is_file(follow_symlinks=False)]
             return visible_files({entry.name: entry.stat(follow_symlinks=False).st_size for entry in regular})
 
@@ -124,7 +124,7 @@ class Folder:
             durable.sync_folder(self.path)
 
     def _create_if_missing(self) -> None:
-        if not self.path.is_dir():
+        if not presence.is_dir(self.path):
             self.path.mkdir(mode=0o700)
             self.newly_created = True
             durable.sync_folder(self.path.parent)

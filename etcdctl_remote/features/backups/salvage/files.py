@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
 from ....errors import Damaged, Refused
+from ....local import presence
 from ....local.spool import refuse_full
 from ....values.quantities import size
 from ....values.untrusted import line
@@ -72,9 +73,9 @@ def find_member_files(data: Path, wal: Path | None = None) -> MemberFiles:
         folders += [wal, wal / "wal"]
     by_name = {}
     try:
-        for folder in filter(Path.is_dir, folders):
+        for folder in filter(presence.is_dir, folders):
             for path in folder.iterdir():
-                if _NAME.fullmatch(path.name) and path.is_file():
+                if _NAME.fullmatch(path.name) and presence.is_file(path):
                     os.close(os.open(path, os.O_RDONLY))  # fail now if the file cannot be read
                     by_name[path.name] = path
     except OSError as error:
