@@ -42,7 +42,12 @@ def start_cause(evidence: ConnectionEvidence, member: MemberFacts) -> Finding | 
     seen_directly = (
         _low_limit(member) or _taken_port(member) or _absent_address(member) or _not_among_founders(member)
     )
-    return seen_directly or _unloaded_edit(member) or _rejected_setting(evidence, member)
+    return (
+        seen_directly
+        or _unloaded_edit(member)
+        or _unknown_flag(member)
+        or _rejected_setting(evidence, member)
+    )
 
 
 def _cause(member: MemberFacts, topic: str, problem: str, fix: Fix | str) -> Finding:
@@ -142,6 +147,17 @@ def _not_among_founders(member: MemberFacts) -> Finding | None:
     return _cause(member, " ".join(suspects), problem, f"correct {' or '.join(map(setup.place, suspects))}")
 
 
+def _unknown_flag(member: MemberFacts) -> Finding | None:
+    """Blame a flag that no etcd knows. Only the log names it: the member's settings have only known flags."""
+    failure = member.observed.failure
+    undefined = re.search(r"flag provided but not defined: -(\S+)", _last_error(member))
+    if not (failure and undefined) or undefined[1] in settings.flags():
+        return None
+    flag = undefined[1]
+    problem = f"etcd does not support the flag --{flag}"
+    return replace(_cause(member, flag, problem, f"correct {member.setup.place(flag)}"), log=failure.lines)
+
+
 def _rejected_setting(evidence: ConnectionEvidence, member: MemberFacts) -> Finding | None:
     others = [other.setup for other in evidence.others(member)]
     odd = differences.odd_flags(member.setup, others)  # set otherwise than on all other members
@@ -162,16 +178,14 @@ def _rejected_setting(evidence: ConnectionEvidence, member: MemberFacts) -> Find
 
 def mentioned_flags(setup: MemberSetup, text: str) -> list[str]:
     """Find the flags that a message mentions: by their name, their variable, or a paraphrase."""
-    flags = {**settings.flags(), **setup.flags}  # the member may have one that no etcd knows
-    return [flag for flag in flags if re.search(_spellings(flag, setup), text)]
+    return [flag for flag in settings.flags() if re.search(_spellings(flag, setup), text)]
 
 
 def _spellings(flag: str, setup: MemberSetup) -> str:
     """Build the pattern for a flag's name. A plain word, such as `name`, counts only with its dashes."""
-    name = re.escape(flag)
-    names = [f"--?{name}", f"ETCD_{re.escape(flag.upper().replace('-', '_'))}"]
+    names = [f"--?{flag}", f"ETCD_{flag.upper().replace('-', '_')}"]
     if "-" in flag and flag in setup.flags:
-        names.append(f"{name}(?!=)")  # with `=`, it is a field that every such line has
+        names.append(f"{flag}(?!=)")  # with `=`, it is a field that every such line has
     pattern = rf"(?<![\w-])(?:{'|'.join(names)})(?![\w-])"
     return f"{pattern}|{_PARAPHRASES[flag]}" if flag in _PARAPHRASES and flag in setup.flags else pattern
 

@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import PurePosixPath
 
+from ....desired.etcd import settings
 from ....observed.host.addresses import Addresses, HostNetwork
 from ....observed.host.owners_files import UNREACHABLE, Reader
 from ....remote.runners import ContainerUnit, MissingRunner, Runner, StaticPod
@@ -143,12 +144,14 @@ class FoundEtcd:
 
     def place_of(self, flag: str) -> str:
         """Name a setting and its file, such as `ETCD_NAME in /etc/default/etcd`. An unset one belongs beside `name`."""
-        if self.config_file:
-            return f"{config.key_in_file(flag)} in {self.config_file}"
-        variable = f"ETCD_{flag.upper().replace('-', '_')}"
         unit = self.unit_files[0] if len(self.unit_files) == 1 else str(self.runner)
         if self.pid and isinstance(self.runner, MissingRunner):
             unit = "the command that starts etcd"
+        if flag not in settings.flags():  # etcd ignores unknown keys and variables
+            return f"--{flag} in {unit}"
+        if self.config_file:
+            return f"{config.key_in_file(flag)} in {self.config_file}"
+        variable = f"ETCD_{flag.upper().replace('-', '_')}"
         if flag in self.shadowed:
             return f"--{flag} in {unit} (also set as {variable} in {self.shadowed[flag] or unit})"
         placed_like = flag if flag in (*self.flags, *self.variables) else "name"

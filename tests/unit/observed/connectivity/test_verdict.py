@@ -239,10 +239,11 @@ def test_an_exit_names_the_setting_that_the_log_mentions(cluster, flag, value, l
     assert_one_advice(cluster, line, f"--{flag} in the unit is {value} on n2, but not set on n1")
 
 
-def test_a_flag_that_no_etcd_knows_is_named_without_its_value(cluster):
-    cluster.set_flag("n2", "no(pe", "hunter2")
+def test_a_flag_that_no_etcd_knows_is_named_although_the_settings_lack_it(cluster):
     cluster.crash("n2", "flag provided but not defined: -no(pe")
-    assert "hunter2" not in assert_one_advice(cluster, "; correct --no(pe in the unit, then run `start`")
+    assert_one_advice(
+        cluster, "not support the flag --no(pe", "; correct --no(pe in the unit, then run `start`"
+    )
 
 
 @pytest.mark.parametrize(
