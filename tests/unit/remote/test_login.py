@@ -79,8 +79,9 @@ def test_openssh_login_is_retried_only_after_a_dropped_connection(monkeypatch: p
 
 
 def test_key_in_an_unreadable_folder_is_assumed_to_exist(monkeypatch: pytest.MonkeyPatch) -> None:
-    def deny_access(path: Path) -> bool:
+    def deny_access(path, **options):
         raise PermissionError(13, "Permission denied", str(path))
 
-    monkeypatch.setattr(Path, "exists", deny_access)
-    assert may_exist(Path("/home/other/.ssh/id"))
+    with monkeypatch.context() as patch:
+        patch.setattr("os.stat", deny_access)
+        assert may_exist(Path("/home/other/.ssh/id"))
