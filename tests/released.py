@@ -22,6 +22,12 @@ COMMITS = {
 """The commit of each released version, oldest first."""
 FIRST_ON_OUR_PYTHON = "0.7.0"
 """The libraries that earlier versions locked have no builds for this Python. They run on that of the system."""
+TAR_FILTER = """\
+import tarfile
+extract = tarfile.TarFile.extract
+tarfile.TarFile.extract = lambda *args, filter=None, **options: extract(*args, **options)
+"""
+"""Lets 0.1.0 unpack etcd on Debian 12. Its Python 3.11.2 lacks the argument `filter`, which came with 3.11.4."""
 ROOT = Path(__file__).parents[1]
 
 
@@ -68,6 +74,9 @@ def install(version: str, folder: Path) -> Installed:
             _pip(python, "--target", dependencies, "--require-hashes", "-r", lock)
         (packages,) = environment.glob("lib/*/site-packages")
         (packages / "dependencies.pth").write_text(f"{dependencies}\n", encoding="utf-8")
+        if version == "0.1.0":
+            (packages / "tar_filter.py").write_text(TAR_FILTER, encoding="utf-8")
+            (packages / "tar_filter.pth").write_text("import tar_filter\n", encoding="utf-8")
         _pip(python, "--no-deps", "--no-build-isolation", "--ignore-installed", source)
     return Installed(version, source, (python, "-I"))
 
