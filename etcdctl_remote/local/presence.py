@@ -1,4 +1,4 @@
-"""Ask whether a path on this computer exists. Each function raises OSError if that cannot be seen.
+"""Ask whether a path on this computer exists. Each question raises OSError if that cannot be seen.
 
 pathlib's own methods answer False for any error. A stale mount or a denied folder would then look like an empty backup
 location, a member without a log, or a store without keys.
@@ -6,6 +6,7 @@ location, a member without a log, or a store without keys.
 
 import errno
 import stat
+from collections.abc import Callable
 from pathlib import Path
 
 _ABSENT = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.ENAMETOOLONG)
@@ -26,6 +27,14 @@ def is_dir(path: Path) -> bool:
 
 def is_symlink(path: Path) -> bool:
     return stat.S_ISLNK(_mode(path, follow_symlinks=False))
+
+
+def surely(question: Callable[[Path], bool], path: Path) -> bool:
+    """Ask one of the questions above, and take "cannot be seen" for a no. For hints, and to tell a name from a path."""
+    try:
+        return question(path)
+    except OSError:
+        return False
 
 
 def _mode(path: Path, *, follow_symlinks: bool = True) -> int:

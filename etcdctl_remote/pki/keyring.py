@@ -300,7 +300,7 @@ def parse_recipient(text: str) -> object:
 
 def _recipient_hint(text: str) -> str:
     """Explain what a recipient is. A common mistake is to give a file name instead of its content."""
-    if presence.is_file(Path(text).expanduser()):
+    if presence.surely(presence.is_file, Path(text).expanduser()):
         return f'give the content of the file, not its name: "$(cat {shlex.quote(text)})"'
     return "give an age recipient (age1…, from `age-keygen -y`) or an SSH public key (ssh-ed25519 AAAA… or ssh-rsa AAAA…)"
 

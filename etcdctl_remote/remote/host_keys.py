@@ -214,7 +214,9 @@ def unknown_key_error(offered: OfferedKey, server: Server, host: str) -> HostKey
     """Say what was offered, where we looked, and the ways to trust it."""
     files = ", ".join(str(file) for file in server.known_hosts)
     folder = server.known_hosts[0].parent
-    make_folder = "" if presence.is_dir(folder) else f"mkdir -p -m 700 {shlex.quote(str(folder))} && "
+    make_folder = (
+        "" if presence.surely(presence.is_dir, folder) else f"mkdir -p -m 700 {shlex.quote(str(folder))} && "
+    )
     scan = f"{make_folder}ssh-keyscan -p {server.port} {server.host} >> {shlex.quote(str(server.known_hosts[0]))}"
     or_scan = f", or (without a jump host) run `{scan}`"
     if server.alias or server.proxy_command:

@@ -374,7 +374,12 @@ def paths_in_line(config: SshConfig, keyword: str, token_values: Mapping[str, st
     while words:
         longest_first = range(len(words), 0, -1)
         length = next(
-            (count for count in longest_first if presence.exists(_path_of(words[:count], token_values))), 1
+            (
+                count
+                for count in longest_first
+                if presence.surely(presence.exists, _path_of(words[:count], token_values))
+            ),
+            1,
         )
         if words[0] != "none":
             files.append(_path_of(words[:length], token_values))

@@ -195,7 +195,7 @@ def _restore_keys(
 
 def _lasting_name(source: str, name: str) -> str:
     """Name a backup for a later run: `latest` may then be another one, and a URL may hold a password."""
-    return source if presence.is_file(Path(source)) else name
+    return source if presence.surely(presence.is_file, Path(source)) else name
 
 
 def choose_backup(

@@ -19,7 +19,7 @@ Sample = tuple[str, Mapping[str, str], float]
 
 def require_writable(path: Path) -> None:
     """Refuse a file that cannot be written, before any work is done."""
-    if presence.is_dir(path):
+    if presence.surely(presence.is_dir, path):
         raise _unwritable(path, "it is a directory")
     if not presence.is_dir(path.parent):
         raise _unwritable(path, f"there is no directory {path.parent}")

@@ -105,7 +105,7 @@ def locate_backup(
     path = Path(text).expanduser()
     if "/" in text and presence.is_dir(path):
         fix = "name a file in it"
-        if presence.is_dir(path / "member/snap") or presence.is_dir(path / "snap"):
+        if any(presence.surely(presence.is_dir, path / name) for name in ("member/snap", "snap")):
             fix = (
                 f"make a snapshot of its database and log with `salvage --from {shlex.quote(text)} --out saved.db`, "
                 "and use that file"
@@ -113,7 +113,7 @@ def locate_backup(
         raise UsageError.unchanged(
             f"{text} is a folder", f"{fix}; `latest` searches the locations in `backup.to`"
         )
-    if "/" in text or presence.is_file(path):
+    if "/" in text or presence.surely(presence.is_file, path):
         return (Folder(path.absolute().parent),), path.name
     return open_backup_stores(cluster, ask), text
 
@@ -227,7 +227,7 @@ class Fetcher:
 
 def is_plain_file(text: str) -> bool:
     """Whether `--from` names an unencrypted file on this computer."""
-    is_path = presence.is_file(Path(text).expanduser()) or ("/" in text and ":" not in text)
+    is_path = presence.surely(presence.is_file, Path(text).expanduser()) or ("/" in text and ":" not in text)
     return is_path and not text.endswith(SEALED)
 
 

@@ -325,12 +325,12 @@ def _require_unchanged(snapshot: Path, sha256: str) -> None:
 
 
 def refuse_locked_out(cluster: ClusterSpec) -> None:
-    """Refuse if `backup.identity` could not decrypt the backup. An identity that is not on this computer is trusted.
+    """Refuse if `backup.identity` could not decrypt the backup. An identity that this user cannot see is trusted.
 
     An identity that cannot be used at all, for example because it has a passphrase, is refused for that reason.
     """
     identity = cluster.backup.identity
-    if not cluster.backup.encrypt or identity is None or not presence.exists(identity):
+    if not cluster.backup.encrypt or identity is None or not presence.surely(presence.exists, identity):
         return
     read_identities(identity)
     probe = encrypt(Secret(b"probe"), cluster.backup.encrypt)

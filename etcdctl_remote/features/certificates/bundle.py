@@ -7,7 +7,6 @@ import os
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
-from os.path import exists  # `presence` raises if permission is denied
 from pathlib import Path
 
 from cryptography import x509
@@ -39,7 +38,8 @@ class Bundle:
 
     def refuse_others(self) -> None:
         """Refuse to overwrite anything but earlier versions of these files, or to change a file's owner."""
-        nearest = next(place for place in (self.folder, *self.folder.parents) if exists(place))  # noqa: PTH110
+        places = (self.folder, *self.folder.parents)
+        nearest = next(place for place in places if presence.surely(presence.exists, place))
         if not presence.is_dir(nearest) or not os.access(nearest, os.W_OK | os.X_OK):
             problem = "is not writable" if presence.is_dir(nearest) else "is not a folder"
             raise UsageError(

@@ -10,13 +10,12 @@ import json
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from os.path import isdir
 from pathlib import Path
 
 from cryptography.hazmat.primitives import hashes
 
 from ...errors import UsageError
-from ...local import shared_files
+from ...local import presence, shared_files
 from .. import chain, reading
 from ..generation import Generation
 from ..store import Store
@@ -54,7 +53,7 @@ class Holder:
     @property
     def folder_exists(self) -> bool:
         """Whether its folder still exists. If not, the files were moved, and the application is known only by name."""
-        return isdir(self.folder)  # noqa: PTH112 (`presence` raises if permission is denied)
+        return bool(self.folder) and presence.surely(presence.is_dir, Path(self.folder))
 
     @property
     def unwritable(self) -> bool:

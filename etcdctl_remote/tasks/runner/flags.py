@@ -136,6 +136,10 @@ def _problem(error: BaseException, changes: bool) -> Problem:
     if isinstance(error, KeyboardInterrupt):
         hint = str(error) or "run the task again: it continues from the cluster's current state"
         return Interrupted("interrupted", hint if changes else "")
+    if isinstance(error, OSError) and error.filename:
+        return Failed(
+            f"{error.filename}: {error.strerror}", "check that path on this computer, then run the task again"
+        )
     print(redact("".join(traceback.format_exception(error))), file=sys.stderr, end="")
     description = "".join(traceback.format_exception_only(error)).strip()
     return Failed(

@@ -3,15 +3,21 @@
 import errno
 import os
 import re
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from invoke.exceptions import Exit
 
 import etcdctl_remote
-from etcdctl_remote.errors import Failed, Refused
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.features.backups.locations.folder import Folder
 from etcdctl_remote.features.backups.salvage.files import find_member_files
+from etcdctl_remote.features.backups.save import refuse_locked_out
 from etcdctl_remote.local import disk, presence
+from etcdctl_remote.tasks.runner.flags import report_problems
+from tests import exit_codes
 
 QUESTIONS = (presence.exists, presence.is_file, presence.is_dir, presence.is_symlink)
 
@@ -62,6 +68,27 @@ def test_a_key_that_cannot_be_seen_does_not_count_as_deleted(tmp_path, break_dis
     break_disk(tmp_path / "ca.key")
     with pytest.raises(OSError, match="Input/output error"):
         disk.delete_key(tmp_path / "ca.key")
+
+
+def test_a_backup_goes_on_if_its_identity_cannot_be_seen(tmp_path, break_disk):
+    """As for a cron user, with the identity in an administrator's home."""
+    text = "cluster: demo\nversion: 3.6.18\nnodes: {n1: 10.0.0.1}\n"
+    cluster = reader.parse(text, tmp_path / "inventory.yaml")
+    identity = tmp_path / "identity"
+    identity.write_text("no identity")
+    cluster = replace(cluster, backup=replace(cluster.backup, encrypt=("age1",), identity=identity))
+    with pytest.raises(UsageError):
+        refuse_locked_out(cluster)
+    break_disk(identity)
+    refuse_locked_out(cluster)
+
+
+def test_a_path_that_cannot_be_seen_is_no_bug(tmp_path, break_disk, capsys):
+    break_disk(tmp_path / "x.db")
+    with pytest.raises(Exit) as caught, report_problems("text"):
+        presence.exists(tmp_path / "x.db")
+    assert caught.value.code == exit_codes.FAILED
+    assert capsys.readouterr().err.startswith(f"error: {tmp_path}/x.db: Input/output error\n")
 
 
 def test_the_package_does_not_ask_pathlib():
