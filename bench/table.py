@@ -126,7 +126,7 @@ TARGETS = {
         Target("backup of text", 15, "MB down"),
         Target("backup of text", 150, "MiB"),
         Target("restore of text", 30, "s"),
-        Target("restore of text", 1, "ssh copies of text"),
+        Target("restore of text", 0.6, "ssh copies of text"),
         Target("restore of text", 150, "MiB"),
     ),
 }
