@@ -80,11 +80,13 @@ def broken_connections(
     from ...session.connectivity import follow_connections  # noqa: PLC0415 (most changes restart no member)
 
     test = follow_connections(session, state, sides=[Port.PEER])
-    # `victims` are the nodes that a cause makes unhealthy.
+    # `victims` are the nodes that a cause makes unhealthy. That one has never joined says nothing about its connections.
     network_causes = [
         cause
         for cause in test.causes
-        if not cause.has(Trait.CERTIFICATES | Trait.NEEDS_RESTART) and cause.victims & set(nodes)
+        if cause.victims & set(nodes)
+        and cause.code != "never-started"
+        and not cause.has(Trait.CERTIFICATES | Trait.NEEDS_RESTART)
     ]
     certificate_causes = [
         cause

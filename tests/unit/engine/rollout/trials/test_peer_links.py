@@ -11,6 +11,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.engine.rollout.trials.peer_links import (
+    broken_connections,
     closed_port_refusal,
     refuse_partitioned,
     refuse_unreachable_peers,
@@ -99,10 +100,10 @@ def test_no_links_are_probed_while_all_running_members_are_healthy() -> None:
     assert host.asked == []
 
 
-def session_with_cause(monkeypatch, basis):
+def session_with_cause(monkeypatch, basis, code="no-peer-link"):
     """Make every test of connections find n1's peer port closed. Return a session, and the list of its warnings."""
     cause = Finding(
-        "no-peer-link",
+        code,
         "port 2380 of n1 is closed",
         by_hand("open it"),
         nodes=("n1",),
@@ -115,6 +116,13 @@ def session_with_cause(monkeypatch, basis):
     )
     warnings = []
     return replace(fake_session(CannedHost("n1")), ui=UserInterface(warn=warnings.append)), warnings
+
+
+@pytest.mark.parametrize(("code", "broken"), [("no-peer-link", ["n1"]), ("never-started", [])])
+def test_a_member_that_has_never_joined_is_not_cut_off(monkeypatch, code, broken):
+    """Otherwise `replace-node` would refuse the very member for which `status` advises it."""
+    session, _ = session_with_cause(monkeypatch, Basis.SEEN, code)
+    assert list(broken_connections(session, cluster(), ["n1"], tls=True)) == broken
 
 
 def plan_of(step):
