@@ -142,6 +142,7 @@ def test_full_disk_is_reported_as_no_room(
     write_stub(
         stubs,
         "etcdutl",
+        '[ "$2" = restore ] || exit 0; '
         'mkdir data; echo "Error: write data/member/snap/db: no space left on device" >&2; exit 1',
     )
     with pytest.raises(NoRoom, match="no space left on device"):
