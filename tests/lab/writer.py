@@ -2,7 +2,7 @@
 
 `python tests/lab/writer.py FOLDER fresh|kept PAUSE WAIT URL…` writes until FOLDER/stop appears, and then saves its
 results in FOLDER/MODE.json. `fresh` opens a new TLS connection for every write, and `kept` keeps one to each member. It
-prints a line after the first write.
+prints a line after the first acknowledged write.
 
 WAIT is the timeout in seconds of each phase of a request. If FOLDER/retry exists, a failed write is recorded and retried
 on the next member for up to 15 times WAIT, with a pause after each round, as client libraries do. When
@@ -21,6 +21,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from itertools import cycle, pairwise
 from pathlib import Path
+from select import select
 from typing import Any, Literal
 from urllib.parse import urlsplit
 
@@ -30,6 +31,8 @@ TIMEOUT = 0.2
 """The timeout in seconds of each phase of a request: connection, handshake and answer."""
 MOST_TIMEOUTS = 15
 """A write that is retried counts as failed after this many timeouts."""
+FIRST_WRITE_TIMEOUT = 120.0
+"""Seconds until a test gives up on a client. On a busy machine, the first writes may all take longer than `TIMEOUT`."""
 PAUSE = 0.02
 """The default number of seconds between two writes."""
 MODES: tuple[Literal["fresh", "kept"], ...] = ("fresh", "kept")
@@ -81,7 +84,7 @@ class Client:
         while not (self.folder / "stop").exists():
             number += 1
             self.write(number, turn)
-            if number == 1:
+            if self.log.acked and self.log.acked[0][0] == number:
                 print("writing", flush=True)
             time.sleep(self.pause)
         result = {"acked": self.log.acked, "failed": self.log.failed, "retried": self.log.retried}
@@ -183,7 +186,7 @@ def writing(
     wait: float = TIMEOUT,
     scheme: str = "https",
 ) -> Iterator[dict[str, WriteLog]]:
-    """Have both clients write during the block. Their results are complete after it.
+    """Have both clients write during the block. Each has an acknowledged write before it, and its results after it.
 
     `folder` has their certificates; see `equip`.
     """
@@ -197,9 +200,9 @@ def writing(
     processes = [subprocess.Popen(words, stdout=subprocess.PIPE) for words in commands]
     logs: dict[str, WriteLog] = {}
     try:
-        for process in processes:
-            if process.stdout is not None:
-                process.stdout.readline()
+        for mode, process in zip(MODES, processes, strict=True):
+            has_spoken, _, _ = select([process.stdout], [], [], FIRST_WRITE_TIMEOUT)
+            assert has_spoken, f"no write of the client `{mode}` was acknowledged"
         yield logs
     finally:
         (folder / "stop").touch()
