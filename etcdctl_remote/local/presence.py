@@ -29,8 +29,16 @@ def is_symlink(path: Path) -> bool:
     return stat.S_ISLNK(_mode(path, follow_symlinks=False))
 
 
+def matching(folder: Path, pattern: str) -> list[Path]:
+    """List the paths that `folder.glob(pattern)` yields, in order. The pattern has no `**`."""
+    paths = [folder]
+    for part in pattern.split("/"):
+        paths = [path for parent in filter(is_dir, paths) for path in parent.iterdir() if path.match(part)]
+    return sorted(paths)
+
+
 def surely(question: Callable[[Path], bool], path: Path) -> bool:
-    """Ask one of the questions above, and take "cannot be seen" for a no. For hints, and to tell a name from a path."""
+    """Ask a question such as `exists`, and take "cannot be seen" for a no. For hints, and to tell a name from a path."""
     try:
         return question(path)
     except OSError:

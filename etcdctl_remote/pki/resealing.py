@@ -49,12 +49,17 @@ def plain_copies(store: Store) -> tuple[Path, ...]:
         return ()
     patterns = ("ca/*/*ca.key", passwords.FILE)
     roots = moved_aside(store.root)
-    return tuple(sorted(path for root in roots for pattern in patterns for path in root.glob(pattern)))
+    paths = (path for root in roots for pattern in patterns for path in presence.matching(root, pattern))
+    return tuple(sorted(paths))
 
 
 def plain_copy_warnings(store: Store) -> tuple[str, ...]:
     """Warn of each store that was moved aside with unencrypted CA keys or passwords."""
-    folders = {path.relative_to(store.root.parent).parts[0] for path in plain_copies(store)}
+    try:
+        copies = plain_copies(store)
+    except OSError as error:
+        return (f"{error.filename} may have unencrypted CA keys, and cannot be read: {error.strerror}",)
+    folders = {path.relative_to(store.root.parent).parts[0] for path in copies}
     return tuple(
         f"certs/{folder} has unencrypted CA keys or passwords: run `certs.init` to encrypt them"
         for folder in sorted(folders)
@@ -64,7 +69,7 @@ def plain_copy_warnings(store: Store) -> tuple[str, ...]:
 def wrongly_protected(store: Store) -> tuple[Path, ...]:
     """List what is not protected as the inventory says: a CA's key by the path of its `.crt`, and the passwords' file."""
     folders = [store.root / "ca" / name for name in reading.list_numbered(store.root / "ca")]
-    paths = [path for folder in folders for path in sorted(folder.glob("*ca.crt"))]
+    paths = [path for folder in folders for path in presence.matching(folder, "*ca.crt")]
     paths.append(store.root / passwords.FILE)
     return tuple(path for path in paths if _protections(path) - {store.keys.spec.protect})
 

@@ -48,6 +48,14 @@ def test_answers_are_those_of_pathlib_where_all_can_be_seen(tmp_path):
         assert [ask(path) for ask in QUESTIONS] == expected, name
 
 
+@pytest.mark.parametrize("pattern", ["*", "*/*.key", "a/ca.key", "[0-9]*/*", "file/*", "missing/*"])
+def test_matches_are_those_of_pathlib_where_all_can_be_seen(tmp_path, pattern):
+    for name in ("a/ca.key", "a/ca.key.age", "1/.hidden.key", "file"):
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).touch()
+    assert presence.matching(tmp_path, pattern) == sorted(tmp_path.glob(pattern))
+
+
 def test_a_backup_folder_that_cannot_be_seen_is_not_empty(tmp_path, break_disk):
     break_disk(tmp_path / "backups")
     with pytest.raises(Failed, match="cannot be listed: Input/output error"):

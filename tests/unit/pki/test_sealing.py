@@ -5,6 +5,7 @@ placeholders for the nine leaves, which `sign_pending` then signs. A `Passphrase
 and lists the prompts in `asked`. In `get("of x")`, the words complete "the passphrase …" in messages.
 """
 
+import errno
 import itertools
 import os
 from collections.abc import Callable
@@ -376,3 +377,27 @@ def test_unreadable_encrypted_key_gives_a_warning(cluster: ClusterSpec) -> None:
     path.unlink()
     path.mkdir()
     assert protection_warnings(Store.beside(sealed)) == (f"{path} cannot be read: Is a directory",)
+
+
+def test_a_store_that_was_moved_aside_and_cannot_be_listed_gives_a_warning(cluster, monkeypatch):
+    """As after a `certs.restore` with sudo."""
+    sealed = with_ca_key(cluster, CaKeySpec("passphrase"), peer_ca="same")
+    save(open_store(sealed, PassphraseTypist()), sealed)
+    store = Store.beside(sealed)
+    aside = store.root.with_name(f"{store.root.name}.moved-aside.20300517T120000")
+    (aside / "ca/0001").mkdir(parents=True)
+    (aside / "ca/0001/ca.key").touch()
+    assert protection_warnings(store) == (
+        f"certs/{aside.name} has unencrypted CA keys or passwords: run `certs.init` to encrypt them",
+    )
+    real_scandir = os.scandir
+
+    def scandir(path):
+        if str(path) == str(aside):
+            raise PermissionError(errno.EACCES, os.strerror(errno.EACCES), str(path))
+        return real_scandir(path)
+
+    monkeypatch.setattr(os, "scandir", scandir)
+    assert protection_warnings(store) == (
+        f"{aside} may have unencrypted CA keys, and cannot be read: Permission denied",
+    )
