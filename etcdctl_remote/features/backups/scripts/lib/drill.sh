@@ -110,7 +110,7 @@ hash_snapshot() {
   compacted=$(number_in compact_revision "$hash")
   [ "${compacted:-0}" -le "$revision" ] || revision=$compacted
   [ "$(number_in revision "$hash")" = "$revision" ] || {
-    echo "the computer is so busy that a lease expired in the restored data before it was read" >&2
+    echo "the restored data changed before it was read, as when a lease expires on a busy computer" >&2
     exit 1
   }
 }
