@@ -83,7 +83,8 @@ def take_backup(
     """Connect, and take a backup. Unlike the inventory's key, `with_pki` refuses if there is no certificate store."""
     from ..desired.inventory.reader import load
     from ..features.backups.locations.open import open_backup_stores
-    from ..features.backups.save import backup, refuse_locked_out, seal_pki
+    from ..features.backups.save import backup, refuse_locked_out
+    from ..features.backups.with_pki import seal_pki
     from .runner.open_session import catch_up, open_session
 
     cluster = load(path)

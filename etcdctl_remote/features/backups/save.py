@@ -22,11 +22,9 @@ location gets a file of its own, so one bad sector cannot damage two copies.
 import hashlib
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from pathlib import Path
-from statistics import median
 
 from ...desired.inventory.abilities import has_programs, has_store
 from ...desired.inventory.model import ClusterSpec, Version
@@ -34,26 +32,20 @@ from ...engine.rollout.stability import observe_stable
 from ...engine.session.cache import work_folder
 from ...engine.session.progress import StageReporter
 from ...engine.session.session import Session
-from ...errors import Damaged, Failed, Problem, Refused, UsageError
+from ...errors import Damaged, Failed, Problem, UsageError
 from ...etcd.files.revisions import Revisions
 from ...local import presence
 from ...local.background import start_in_background
-from ...local.disk import hold_lock
-from ...observed.data.v2_store import HOLDS_NO_V2, is_v2_on
 from ...observed.state import ClusterState
-from ...pki.archive import StoreArchive, pack, tree
-from ...pki.history import AUTHORITIES
 from ...pki.keyring import decrypt, encrypt, read_identities
-from ...pki.store import Store
 from ...plan.events import BackupStored
 from ...plan.journal_entries import Baseline
-from ...plan.requests.choice import member_api
 from ...values.finding import Finding
-from ...values.fix import NO_FIX, by_hand, run, see
-from ...values.quantities import age
+from ...values.fix import NO_FIX, run, see
 from ...values.secret import Secret
 from .baselines import baseline_of, newest_backups, read_baselines, revision_fall
 from .damaged_members import SalvageRequest
+from .dating import time_of_backup
 from .drill import DrillSite, drill_and_compare
 from .fall_report import fall_finding
 from .history import choose_history
@@ -63,14 +55,16 @@ from .locations.open import open_backup_stores
 from .newer_advice import describe_newer
 from .newer_data import accept_serving_data, detect_newer_members, follow_acceptance
 from .newer_records import NewerMembers, newer_records, undecided_nodes
+from .not_included import mention_kubernetes, v2_keys
 from .publish import SavedBackup, SnapshotFile, publish
 from .source import DownloadedSnapshot, choose_member, save_from_majority, save_from_member
 from .stored.agreement import Agreement, Confirmation
 from .stored.local_files import explain_errors
 from .stored.losses import advise_lost_keys, describe_fewer_keys
-from .stored.manifest import CLOCK_TOLERANCE, Drill, KeyCount, Manifest, name_of
+from .stored.manifest import Drill, KeyCount, Manifest, name_of
 from .stored.marks import BackupMark, store_mark
 from .trial_member import Unrestorable
+from .with_pki import seal_if_wanted
 from .without_quorum import save_from_remains
 
 
@@ -113,7 +107,7 @@ def backup(
         fell_from, losses = _find_loss(session, state, baselines, newer)
         manifest = replace(manifest, fell_from=fell_from)
         problems = (*losses, *problems)
-    pki, pki_problems = _seal_if_wanted(session, request)
+    pki, pki_problems = (request.pki, []) if request.pki else seal_if_wanted(session)
     saved = publish(reporter, stores, manifest, snapshot, pki)
     if saved.stored_in and (baseline := baseline_of(cluster, saved.manifest)):
         session.record_event(baseline)
@@ -123,7 +117,7 @@ def backup(
         problems = (*problems, *_mark_accepted(stores, saved))
         session.ui.tell("the cluster's present data is accepted")
     if not has_store(cluster):  # an attached cluster
-        _mention_kubernetes(session, state)
+        mention_kubernetes(session, state)
     is_compared = earlier_backups and not request.accept
     lost_keys = describe_fewer_keys(earlier_backups[-1], saved.manifest) if is_compared else ""
     _record_stored(session, saved, lost_keys)
@@ -131,26 +125,8 @@ def backup(
     return replace(
         saved,
         problems=(*_disagreement(manifest, history.doubt), *problems, *pki_problems, *saved.problems),
-        warnings=(*fewer_keys, *_v2_keys(cluster, state)),
+        warnings=(*fewer_keys, *v2_keys(cluster, state)),
     )
-
-
-def _seal_if_wanted(session: Session, request: BackupRequest) -> tuple[bytes, list[Finding]]:
-    """Follow `backup.with_pki`. A folder without a certificate store must still save the data."""
-    if request.pki or not session.cluster.backup.with_pki:
-        return request.pki, []
-    if (
-        AUTHORITIES in session.access.outdated_parts
-    ):  # pruning would keep this copy in place of one with the new keys
-        lack = Finding(
-            "store-outdated", "the backup lacks the certificate store: another folder has replaced the CAs"
-        )
-        return b"", [replace(lack, fix=see("status").which("says how to catch up"))]
-    try:
-        return seal_pki(session.cluster), []
-    except Problem as problem:
-        lack = Finding("store-missing", f"the backup lacks the certificate store: {problem.message}")
-        return b"", [replace(lack, fix=see("status").which("says how to get the store"))]
 
 
 def _record_stored(session: Session, saved: SavedBackup, lost_keys: str) -> None:
@@ -236,31 +212,6 @@ def _count_keys(session: Session, snapshot: Path) -> KeyCount | None:
     return KeyCount(revisions.current, keys)
 
 
-def _v2_keys(cluster: ClusterSpec, state: ClusterState) -> Iterator[Finding]:
-    if is_v2_on(cluster, state.hosts.values()):
-        fix = by_hand("move its clients to the v3 API, such as Patroni from `etcd:` to `etcd3:`").then(
-            "turn `enable-v2` off"
-        )
-        yield Finding("v2-keys", f"the v2 API is on, and this backup {HOLDS_NO_V2}", fix)
-
-
-def _mention_kubernetes(session: Session, state: ClusterState) -> None:
-    """If the cluster serves Kubernetes, name the key files that its recovery needs and that no backup of ours has."""
-    kubernetes = any(config.has_api_server for config in state.installed.values())
-    if not kubernetes and (node := min(state.serving, default="")):
-        with suppress(Problem):
-            member = member_api(
-                session.fleet.hosts[node], state.installed[node].client, "look for Kubernetes"
-            )
-            kubernetes = member.count("/registry/namespaces/kube-system") > 0
-    if kubernetes:
-        session.ui.tell(
-            "note: to bring Kubernetes back, you also need its CAs and sa.key (/etc/kubernetes/pki; for k3s and RKE2, "
-            "server/token), and the file in the API server's --encryption-provider-config, if it has one. Without "
-            "that file its Secrets cannot be read. This backup has none of them"
-        )
-
-
 def save_fresh_snapshot(session: Session, folder: Path, node: str = "") -> tuple[str, Path]:
     """Save a snapshot into a private folder, only to be read. Return its node too."""
     state = observe_stable(session)
@@ -268,28 +219,6 @@ def save_fresh_snapshot(session: Session, folder: Path, node: str = "") -> tuple
     path = folder / "snapshot.db"
     save_from_member(StageReporter(session, total=1), state, source, path)
     return source, path
-
-
-def local_clock_offset(state: ClusterState, local_time: datetime) -> timedelta:
-    """Return how far the local clock is ahead of the hosts' (negative: behind).
-
-    Zero if the difference is so small that the observation itself may have caused it.
-    """
-    clocks = [host.clock for host in state.hosts.values() if host.clock]
-    offset = timedelta(seconds=local_time.timestamp() - median(clocks)) if clocks else timedelta(0)
-    return offset if abs(offset) > CLOCK_TOLERANCE else timedelta(0)
-
-
-def _clock_warning(offset: timedelta) -> str:
-    """Say that the clocks differ, and which date the backup gets: never one that may be in the future."""
-    amount = age(timedelta(minutes=round(abs(offset) / timedelta(minutes=1))))
-    is_ahead = offset > timedelta(0)
-    direction = "ahead of" if is_ahead else "behind"
-    dating_clock = "the hosts" if is_ahead else "this computer"
-    return (
-        f"warning: the clock of this computer is {amount} {direction} the clocks of the hosts. Run `date` on both to "
-        f"see which is wrong. The backup is dated by the time on {dating_clock}"
-    )
 
 
 def _drill(
@@ -345,37 +274,11 @@ def refuse_locked_out(cluster: ClusterSpec) -> None:
         ) from problem
 
 
-def seal_pki(cluster: ClusterSpec) -> bytes:
-    """Encrypt the cluster's certificates and keys for the recipients of its backups."""
-    if not has_store(cluster):
-        raise UsageError(
-            f"the keys of {cluster.name} stay with the tool that manages it; nothing was saved",
-            "leave out --with-pki",
-        )
-    if not cluster.backup.encrypt:
-        raise UsageError(
-            "--with-pki stores the CA keys only in encrypted form, but `backup.encrypt` has no recipients",
-            "add age recipients or SSH public keys to `backup.encrypt`",
-        )
-    store = Store.beside(cluster)
-    if store.load() is None:
-        raise Refused(
-            f"there are no certificates of {cluster.name} on this computer",
-            f"they are expected in {store.root}",
-        )
-    with hold_lock(store.root / ".lock"):
-        archive = StoreArchive(cluster.name, tree(store.root))
-    return encrypt(pack(archive), cluster.backup.encrypt)
-
-
 def _take_snapshot(
     reporter: StageReporter, state: ClusterState, request: BackupRequest, folder: Path
 ) -> Manifest:
     session = reporter.session
-    offset = local_clock_offset(state, datetime.now(UTC))
-    if offset:
-        session.ui.tell(_clock_warning(offset))
-    taken_at = datetime.now(UTC) - max(offset, timedelta(0))  # by the earlier of the two clocks
+    taken_at = time_of_backup(session, state)
     path = folder / name_of(session.cluster.name, taken_at)
     began = time.monotonic()
     if state.may_have_quorum:

@@ -18,11 +18,12 @@ from ...plan.step import Plan
 from ...values.dangers import Circumstance, Danger
 from ..backups.locations.open import open_backup_store
 from ..backups.locations.store import BackupStore
-from ..backups.save import BackupRequest, backup, refuse_locked_out, seal_pki
+from ..backups.save import BackupRequest, backup, refuse_locked_out
 from ..backups.stored.listing import Listing, read_listing
 from ..backups.stored.manifest import Manifest
 from ..backups.stored.marks import BackupMark, find_marks, marked, store_mark
 from ..backups.stored.provenance import read_provenance
+from ..backups.with_pki import seal_pki
 
 RECENT = timedelta(days=1)
 """The maximum age of the backup that an interrupted or paused change relies on."""

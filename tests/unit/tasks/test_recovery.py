@@ -16,9 +16,9 @@ import pytest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.features.backups.locations.folder import Folder
-from etcdctl_remote.features.backups.save import seal_pki
 from etcdctl_remote.features.backups.stored.manifest import pki_of
 from etcdctl_remote.features.backups.stored.provenance import sign_manifest
+from etcdctl_remote.features.backups.with_pki import seal_pki
 from etcdctl_remote.pki.store import Store
 from tests import exit_codes
 from tests.unit.features.backups.backup_files import put_backup, with_checksums

@@ -29,7 +29,6 @@ from etcdctl_remote.features.backups.save import (
     SavedBackup,
     backup,
     refuse_locked_out,
-    seal_pki,
 )
 from etcdctl_remote.features.backups.source import choose_member, save_from_member
 from etcdctl_remote.features.backups.stored.listing import read_listing
@@ -37,6 +36,7 @@ from etcdctl_remote.features.backups.stored.manifest import Content, Drill
 from etcdctl_remote.features.backups.stored.provenance import read_provenance
 from etcdctl_remote.features.backups.trial_member import DrillResult
 from etcdctl_remote.features.backups.views.backup_results import saved_document, saved_text
+from etcdctl_remote.features.backups.with_pki import seal_pki
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.pki.backup_key import Signer
 from etcdctl_remote.pki.store import Store as PkiStore

@@ -18,7 +18,6 @@ from etcdctl_remote.desired.inventory.model import CaKeySpec, PkiSpec, ScheduleS
 from etcdctl_remote.engine.rollout import planner
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.features.backups.save import seal_pki
 from etcdctl_remote.features.backups.schedule import (
     ScheduleState,
     cron,
@@ -32,6 +31,7 @@ from etcdctl_remote.features.backups.schedule import (
 from etcdctl_remote.features.backups.steps.schedule import TakeBackup
 from etcdctl_remote.features.backups.stored.manifest import Manifest, name_of
 from etcdctl_remote.features.backups.stored.on_nodes import OnNode
+from etcdctl_remote.features.backups.with_pki import seal_pki
 from etcdctl_remote.features.deploy import destroy
 from etcdctl_remote.pki.keyring import Keyring
 from etcdctl_remote.pki.store import Store
