@@ -166,6 +166,8 @@ class ClusterWorld:
         machine.running = True
         machine.starts += 1
         machine.load()
+        if link := machine.paths.get(Layout().etcd):
+            machine.program = link.target
         digest_match = re.search(r"ETCDCTL_REMOTE_DIGEST=(\w+)", machine.unit)
         machine.digest = digest_match[1] if digest_match else None
         # The unit has each flag on a line of its own, indented by two spaces.

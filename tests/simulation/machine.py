@@ -38,6 +38,7 @@ class Machine:
     failed: bool = False
     """Whether its process crashed instead of being stopped."""
     digest: str | None = None  # the digest of the settings that its process was started with
+    program: str = "/opt/etcd/v3.6.14/etcd"  # the file that its process runs
     flags: tuple[str, ...] = ()
     """The command line that etcd was started with."""
     stuck: bool = False
@@ -97,7 +98,7 @@ class Machine:
             fragment=Layout.UNIT if self.unit else "",
             pid=100 + self.starts if self.running else 0,
             digest=self.digest if self.running else None,
-            program="/opt/etcd/v3.6.14/etcd" if self.running else None,
+            program=self.program if self.running else None,
             flags=self.flags if self.running else None,
         )
 

@@ -25,7 +25,7 @@ from etcdctl_remote.features.releases.steps.release import (
     RewriteMembers,
 )
 from etcdctl_remote.observed.member.member_state import Endpoint, Wire
-from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Step
 from etcdctl_remote.plan.steps.trial_start import TrialStart
@@ -186,11 +186,6 @@ class ReleaseWorld(ClusterWorld):
     def _wire(self, machine: Machine, ids: Mapping[str, int]) -> Wire:
         version = f"{self.agreed}.0" if machine.running else ""
         return replace(super()._wire(machine, ids), cluster_version=version)
-
-    def _host(self, machine: Machine, dialled: bool) -> HostState:
-        host = super()._host(machine, dialled)
-        program = f"/opt/etcd/v{self.runs[machine.name]}/etcd" if machine.running else None
-        return replace(host, unit=replace(host.unit, program=program))
 
 
 def _minor(line: str) -> int:

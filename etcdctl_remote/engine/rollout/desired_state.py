@@ -91,9 +91,14 @@ class DesiredState:
 def runs_outdated(spec: HostSpec, unit: UnitState) -> bool:
     """Whether the running process was started with something other than the desired state.
 
-    This is observed, never remembered: from the digest in its environment, and from its command line. The digest
-    alone is not enough, because a unit that was edited by hand still has our digest.
+    This is observed, never remembered: from the digest in its environment, its program, and its command line. The digest
+    alone is not enough. A unit that was edited by hand still has it, and systemd may start etcd between the writes of
+    the links and of the unit.
     """
+    linked_releases = {Layout.release_of(link.target) for link in spec.links}
+    release = Layout.release_of(unit.program or "")
+    if release and release not in linked_releases:
+        return True
     if unit.flags is None:
         return unit.digest != spec.digest
     return unit.digest != spec.digest or without_bootstrap_flags(unit.flags) != spec.flags
@@ -127,7 +132,7 @@ def as_deployed(desired: DesiredState, state: ClusterState) -> ClusterState:
     for name, host in state.hosts.items():
         spec = desired.spec(desired.cluster.node(name), host, formed=True)
         pid = host.unit.pid or 1  # a member that is down will have been started
-        restarted = replace(host.unit, pid=pid, digest=spec.digest, flags=tuple(spec.flags))
+        restarted = replace(host.unit, pid=pid, program=None, digest=spec.digest, flags=tuple(spec.flags))
         builds = host.builds
         if build := desired.package(host):
             builds = {**builds, str(desired.cluster.version): build}

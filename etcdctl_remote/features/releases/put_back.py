@@ -189,11 +189,12 @@ def _start_old(
 
 
 def _is_back(session: Session, change: ReleaseChange, way_back: Fallback) -> bool:
-    """Whether the member serves with its former files. systemd retries a failed start, and may come before our restart."""
+    """Whether the member serves with its former release.
+
+    systemd retries a failed start. It may come before our restart, and even before the former unit is written.
+    """
     host = _observe(session, change, way_back).serving.get(way_back.node)
-    if host is None or host.endpoint is None:
-        return False
-    return (host.endpoint.version, host.unit.digest) == (str(way_back.old), way_back.spec.digest)
+    return bool(host and host.endpoint and host.endpoint.version == str(way_back.old))
 
 
 def _rolled_back_error(way_back: Fallback, problem: Problem) -> Failed:
@@ -206,18 +207,19 @@ def _rolled_back_error(way_back: Fallback, problem: Problem) -> Failed:
 
 
 def _start_new(session: ConfirmedSession, change: ReleaseChange, way_back: Fallback) -> bool:
-    """Give a member the new version again after the old one failed too; return whether it is healthy.
+    """Give a member the new version again after the old one failed too; return whether that has made it healthy.
 
     If the cluster version has risen unnoticed, the old version never starts again, but the new one starts as soon
     as the cause is fixed. With the new version the member also counts as stranded, so the next run tries again.
+    A member that serves by now is left alone.
     """
-    session.ui.tell(
-        f"{way_back.node} did not come back with etcd {way_back.old} either; trying {way_back.new} again"
-    )
     try:
         state = _observe(session, change, way_back)
-        if way_back.node not in state.hosts:
+        if way_back.node not in state.hosts or way_back.node in state.serving:
             return False
+        session.ui.tell(
+            f"{way_back.node} did not come back with etcd {way_back.old} either; trying {way_back.new} again"
+        )
         new_spec = change.spec(way_back.new, state, way_back.node)
         forward = Fallback(new=way_back.old, old=way_back.new, spec=new_spec)  # a rollback of the rollback
         session.take_back(plan(change, forward, state))

@@ -15,7 +15,7 @@ from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.features.releases import upgrade as upgrade_module
-from etcdctl_remote.plan.steps.node import InstallUnit, RestartEtcd
+from etcdctl_remote.plan.steps.node import InstallUnit, RestartEtcd, WriteFiles
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, DeploymentFactory
 from tests.simulation.releases import reload_inventory
@@ -273,22 +273,57 @@ def test_host_going_down_during_its_restart_fails_and_a_rerun_finishes(
     assert_runs_release(deployment, NEW)
 
 
-def test_a_member_that_systemd_brings_back_with_its_former_files_is_rolled_back(
-    deploy_release: DeploymentFactory,
+def strand_in_downgrade(deploy_release: DeploymentFactory) -> Deployment:
+    """Kill a downgrade that has left n2 on a release which does not start there."""
+    deployment = deploy_release("3.6.18")
+    release_world(deployment).broken = {("n2", "3.5.37")}
+    kill_after_step(deployment, "n2", lambda: downgrade(deployment, "3.5"))
+    return deployment
+
+
+@pytest.mark.parametrize("last_written", [WriteFiles, InstallUnit], ids=["links", "unit"])
+def test_a_member_that_systemd_brings_back_with_its_former_release_is_rolled_back(
+    deploy_release: DeploymentFactory, last_written: type
 ) -> None:
     """The safety check then refuses our own restart, which was planned for a member that is down."""
-    deployment = deploy_release("3.6.18")
+    deployment = strand_in_downgrade(deploy_release)
     world = release_world(deployment)
-    world.broken = {("n2", "3.5.37")}
-    kill_after_step(deployment, "n2", lambda: downgrade(deployment, "3.5"))
     do = world._do
 
     def do_and_retry(step):
         do(step)
-        if isinstance(step, InstallUnit) and step.host == "n2":
+        if isinstance(step, last_written) and not world.machines["n2"].running:
             world.start("n2")
             world.settle()
 
     world._do = do_and_retry
     with pytest.raises(Failed, match=r"n2 was rolled back to 3\.6\.18 and is healthy"):
         downgrade(deployment, "3.5")
+    assert world.machines["n2"].ready
+
+    world._do = do
+    world.broken = set()
+    downgrade(deployment, "3.5")
+    assert_runs_release(deployment, OLD)
+
+
+def test_a_member_that_serves_after_a_failed_rollback_does_not_get_the_bad_release_again(
+    deploy_release: DeploymentFactory,
+) -> None:
+    deployment = strand_in_downgrade(deploy_release)
+    world = release_world(deployment)
+    do = world._do
+
+    def retry_and_fail_once(step):
+        if isinstance(step, InstallUnit):
+            world._do = do
+            world.start("n2")
+            world.settle()
+            raise Failed("n2: systemd did not answer")
+        do(step)
+
+    world._do = retry_and_fail_once
+    with pytest.raises(Failed, match="systemd did not answer"):
+        downgrade(deployment, "3.5")
+    assert world.machines["n2"].ready
+    assert linked_program(deployment, "n2") == f"{Layout.release(NEW)}/etcd"
