@@ -16,7 +16,7 @@ VALUE = "the-value-of-a-key"
 TOKEN = re.compile(r"eyJ[\w-]{8,}")
 """The beginning of every JSON web token."""
 WORK_LINE = re.compile(r"^debug: \S+Z (?P<host>\S*) ?\| #\d+ end (?P<work>.*)", re.M)
-"""The line that ends a request, such as `debug: TIME n1 | #7 end script etcdctl/run: exit 2`."""
+"""The line that ends a request, such as `debug: TIME n1 | #7 end script status/run: exit 2`."""
 
 
 class DebugRecorder:
@@ -95,7 +95,7 @@ def assert_names_all_work(log):
     assert "unnamed" not in log
     for expected in (
         "login as ",
-        "script etcdctl/run: exit 2",
+        "script status/run: exit 2",
         "clients/reload: exit 0",
         "restore/prepare: exit 0",
         "TLS handshake: TLSv1.3",
