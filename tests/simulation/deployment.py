@@ -11,6 +11,7 @@ from typing import Any
 from etcdctl_remote import errors, scripts
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.rollout import planner
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.session.consent import Asker
@@ -67,8 +68,10 @@ class HashingHost(NamedHost):
         """Fail, because there is no database file to send."""
         return 1
 
-    def run(self, command: Command) -> Result:
+    def run(self, command: Command, stdin: bytes = b"") -> Result:
         """Answer the few commands that tasks run outside of a plan."""
+        if Layout.TRIAL in command.args:
+            return command_result("")
         if command.args[-2:] == ("user", "list"):
             if self.name in self.rootless:
                 raise CommandFailed(self.name, command.about, 1, "Error: etcdserver: user name not found")

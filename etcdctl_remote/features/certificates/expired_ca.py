@@ -6,26 +6,34 @@ together. That interrupts the existing connections, so the operator has to confi
 
 Expired leaves whose CA has lost its key need the same repair. But the key may still turn up, and the applications'
 certificates may still be valid. So only `rotate-certs --ca` does that, and it is a danger.
+
+The units are written anew, and the inventory may have edits that `deploy` has refused meanwhile. So each member keeps
+its release, a running member's addresses may not change, and its settings get a trial start.
 """
 
+from collections.abc import Iterable
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
 
+from ...desired.etcd import settings
+from ...desired.host.spec import HostSpec
 from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply
 from ...engine.rollout.checks.data_unchanged import data_unchanged
+from ...engine.rollout.checks.release import version_of
 from ...engine.rollout.checks.safety import refuse_non_members
 from ...engine.rollout.desired_state import DesiredState, runs_outdated
 from ...engine.rollout.plan_notes import with_signing_notes
 from ...engine.rollout.restart_member import RESTART_DEADLINE
 from ...engine.rollout.switch_certificates import running_with_other_cas
 from ...engine.rollout.trials.new_certificates import refuse_invalid_leaves
+from ...engine.rollout.trials.new_settings import refuse_unstartable
 from ...engine.session.consent import Consent
 from ...engine.session.laptop_clock import refuse_wrong_clock
 from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed, Refused
-from ...observed.state import ClusterState
+from ...observed.state import ClusterState, HostState
 from ...pki import rotation
 from ...pki.generation import Generation, State
 from ...pki.renewal import renew_leaves
@@ -35,6 +43,7 @@ from ...plan.quorum_gate import Act, Intent, Risk
 from ...plan.reconcile import files
 from ...plan.step import Note, Plan, Stage, Step
 from ...plan.steps.node import RestartEtcd, StartEtcd
+from ...values import untrusted
 from ...values.dangers import Circumstance, Danger
 
 COST = Note.loss(
@@ -83,6 +92,9 @@ def _switch_at_once(session: Session, consent: Consent, generation: Generation, 
     apply.check_signable(session, desired)
     if not generation.pending_requests:
         refuse_invalid_leaves(desired, state)
+    for step in planned.steps:
+        if isinstance(step, RestartEtcd):
+            refuse_unstartable(session, _at_own_release(desired, state.hosts[step.host]), state, [step.host])
     install = partial(_install_new_ca, desired=desired, state=state, planned=planned)
     # No canary (a client that keeps writing, to measure the disruption): it could not connect with an expired CA.
     if planned and (executed := confirm_and_execute(session, consent, planned, state, install, canary=False)):
@@ -126,9 +138,10 @@ def plan(desired: DesiredState, state: ClusterState) -> Plan:
     """Write all files, then restart members with an old configuration and start those that are down."""
     refuse_non_members(desired, state)
     specs = {
-        name: desired.spec(desired.cluster.node(name), host, formed=True)
+        name: _at_own_release(desired, host).spec(desired.cluster.node(name), host, formed=True)
         for name, host in state.hosts.items()
     }
+    _refuse_new_urls(specs.values(), state)
     writes = [
         step for name, spec in specs.items() for step in files(spec, state.hosts[name], ["the new CAs"])
     ]
@@ -162,3 +175,29 @@ def plan(desired: DesiredState, state: ClusterState) -> Plan:
         left_out=tuple(state.unreachable),
         incomplete=bool(state.unreachable),
     )
+
+
+def _at_own_release(desired: DesiredState, host: HostState) -> DesiredState:
+    """Keep a member's release. Only `upgrade` and `downgrade` install another one, and check that the data suits it."""
+    cluster = desired.cluster
+    version = version_of(cluster.paths.etcd, host)
+    if version is None or version == cluster.version:
+        return desired
+    return replace(desired, cluster=settings.at_release(cluster, version))
+
+
+def _refuse_new_urls(specs: Iterable[HostSpec], state: ClusterState) -> None:
+    """Refuse to move a running member to another address, port or scheme: its peers would not find it there."""
+    reasons = {}
+    for spec in specs:
+        running_flags = state.hosts[spec.node].unit.flags or ()
+        peer_urls = (flag for flag in running_flags if flag.startswith("--initial-advertise-peer-urls="))
+        if changed := next((flag for flag in peer_urls if flag not in spec.flags), ""):
+            reasons[spec.node] = f"runs with {untrusted.line(changed)}, but the inventory has another URL"
+    if reasons:
+        raise Refused.unchanged(
+            "the members must keep their peer URLs while the CA is replaced",
+            "take back the edit of the addresses, `ports` or `tls` in the inventory, and run the task again. "
+            "Afterwards you can make that change",
+            reasons,
+        )

@@ -141,9 +141,19 @@ def test_expired_ca_is_replaced_on_busy_hosts_after_confirming_the_cluster_name(
     assert done.code == exit_codes.USAGE, done  # not confirmed
     assert drive.pids(lab3) == pids
 
+    # The inventory has edits that were never deployed: a fatal one, and then a version that no host has.
+    deployed = lab3.inventory.read_text()
+    drive.edit(lab3, service="{InaccessiblePaths: /etc/etcd/pki}")
+    done = drive.run(lab3, "rotate-certs", "--confirm", lab3.name)
+    assert done.code == exit_codes.REFUSED, done
+    drive.assert_line(done, "would not start")
+    assert drive.pids(lab3) == pids
+    drive.edit(lab3, service="{}", version="3.6.14")
+
     with faults.busy(lab3.nodes):
         done = drive.must(lab3, "rotate-certs", "--confirm", lab3.name)
     drive.assert_line(done, "all members restart together")
+    lab3.inventory.write_text(deployed)
     drive.must(lab3, "health")
     assert drive.get(lab3.nodes[2], "before") == "1"
     drive.assert_converged(lab3)

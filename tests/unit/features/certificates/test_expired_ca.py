@@ -5,8 +5,11 @@ their plan, which is false if it is empty. `world.done` lists the steps that hav
 starts. `assert_converged` checks that nothing is left to do. A *leaf* is a node's certificate.
 """
 
+from dataclasses import replace
+
 import pytest
 
+from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.plan.steps.node import RestartEtcd, StartEtcd
@@ -116,3 +119,27 @@ def test_leaves_that_expired_need_no_restart(make_deployment: DeploymentFactory)
     deployment.rotate(Due())
     assert deployment.starts() == starts_before
     deployment.assert_converged()
+
+
+@pytest.mark.parametrize("stopped", [False, True], ids=["running", "stopped"])
+def test_members_keep_their_release_if_the_inventory_has_another(make_deployment, stopped):
+    """The other release is on no host, so no member would have come back."""
+    deployment = expired_deployment(make_deployment)
+    if stopped:
+        deployment.world.stop_all()
+    deployed = deployment.cluster
+    deployment.cluster = replace(deployed, version=Version(3, 6, 18))
+    deployment.rotate(confirm="demo")
+    assert {machine.program for machine in deployment.world.machines.values()} == {"/opt/etcd/v3.6.14/etcd"}
+    deployment.cluster = deployed
+    deployment.assert_converged()
+
+
+def test_an_edit_of_the_peer_port_is_refused_before_any_change(make_deployment):
+    deployment = expired_deployment(make_deployment)
+    store_before = deployment.stored_certificates.state_when_read
+    deployment.cluster = replace(deployment.cluster, ports=replace(deployment.cluster.ports, peer=2390))
+    with pytest.raises(Refused, match="must keep their peer URLs") as caught:
+        deployment.rotate(confirm="demo")
+    assert "--initial-advertise-peer-urls=https://10.0.0.1:2380" in caught.value.hosts["n1"]
+    assert (deployment.stored_certificates.state_when_read, deployment.world.done) == (store_before, [])
