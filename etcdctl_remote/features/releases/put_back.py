@@ -6,6 +6,8 @@ member on the old minor version. It also rolls back a *half-written* host, which
 
 The previous version can start only until the cluster version changes. A member that runs but reaches no peer is
 left as it is, because another version would not open its ports. So is a member whose host is shutting down.
+
+systemd retries a failed start at any moment, also between two of our writes. A member that then serves is never stopped.
 """
 
 from collections.abc import Callable
@@ -33,7 +35,7 @@ from ...observed.state import ClusterState, HostState
 from ...plan import conditions
 from ...plan.permit import limit_risks, risks
 from ...plan.reconcile import files
-from ...plan.step import Plan
+from ...plan.step import Plan, Stage
 from . import version_conditions
 from .release_change import RERUN, ReleaseChange, installed_versions, replaceable
 
@@ -66,7 +68,7 @@ def put_back(
     host = state.hosts.get(way_back.node)
     if host is None or host.halting or host.health.serves_reads:
         raise problem
-    if not _was_started(host, way_back.new, change.spec(way_back.new, state, way_back.node)):
+    if not _was_started(change, state, way_back):
         raise problem
     refuse_partitioned(session, state)
     if why := _why_too_late(state, way_back):
@@ -152,7 +154,11 @@ def put_back_stranded(
 def plan(change: ReleaseChange, way_back: Fallback, state: ClusterState) -> Plan:
     """Plan to write a member's former files and to restart it."""
     node = way_back.node
-    data_stayed = data_unchanged(change.desired(way_back.old), state, [node])
+
+    def still_fails(later: ClusterState) -> str | None:
+        return f"{node} serves with etcd {way_back.new} now" if _serves(later, node, way_back.new) else None
+
+    data_stayed = data_unchanged(change.desired(way_back.old), state, [node], still_fails)
     restarted = conditions.has_restarted(node, lambda unit: unit.digest != way_back.spec.digest)
     file_steps = files(way_back.spec, state.hosts[node], ["the former version of etcd"])
     stages = restart_stages(node, state, file_steps, data_stayed, restarted)
@@ -176,8 +182,13 @@ def _start_old(
     except Interrupted:
         raise
     except Problem as rollback_problem:
-        if isinstance(rollback_problem, Refused) and _is_back(session, change, way_back):
+        later = _observe(session, change, way_back)
+        if isinstance(rollback_problem, Refused) and _serves(later, node, old):
             return
+        if _serves(later, node, new):
+            _keep_new(session, change, way_back, later)
+            message = f"{node} came back late with etcd {new}, and is healthy: {problem.message}"
+            raise Failed(message, RERUN, rerun=True) from problem
         recovered = not replaceable(change.cluster, state) and _start_new(session, change, way_back)
         if_recovered = f"; it is now healthy on {new}" if recovered else ""
         raise Failed(
@@ -188,13 +199,20 @@ def _start_old(
         ) from problem
 
 
-def _is_back(session: Session, change: ReleaseChange, way_back: Fallback) -> bool:
-    """Whether the member serves with its former release.
+def _serves(state: ClusterState, node: str, version: Version) -> bool:
+    host = state.serving.get(node)
+    return bool(host and host.endpoint and host.endpoint.version == str(version))
 
-    systemd retries a failed start. It may come before our restart, and even before the former unit is written.
-    """
-    host = _observe(session, change, way_back).serving.get(way_back.node)
-    return bool(host and host.endpoint and host.endpoint.version == str(way_back.old))
+
+def _keep_new(
+    session: ConfirmedSession, change: ReleaseChange, way_back: Fallback, state: ClusterState
+) -> None:
+    """Give a member that serves with the new version its files back, so that its next start has that version too."""
+    node = way_back.node
+    steps = files(change.spec(way_back.new, state, node), state.hosts[node], ["the new version of etcd"])
+    if steps:
+        stage = Stage(f"Prepare {node}", tuple(steps))
+        session.take_back(Plan(f"keep {node} at etcd {way_back.new}", (stage,)))
 
 
 def _rolled_back_error(way_back: Fallback, problem: Problem) -> Failed:
@@ -242,10 +260,11 @@ def _advice(change: ReleaseChange, state: ClusterState, node: str) -> str:
     return f"`logs --node {node}` shows why. Fix the host and run `start`, or {alternative}. Then {RERUN}"
 
 
-def _was_started(host: HostState, new: Version, spec: HostSpec) -> bool:
-    """Whether a start with the new version was tried on this host: that version runs, or no process is left."""
-    no_process = host.unit.program is None or host.unit.digest is None
-    return no_process or f"/v{new}/" in (host.unit.program or "") or not runs_outdated(spec, host.unit)
+def _was_started(change: ReleaseChange, state: ClusterState, way_back: Fallback) -> bool:
+    """Whether a start with the new version was tried: that version runs, or no process is left and its link is in place."""
+    host = state.hosts[way_back.node]
+    has_new_version = installed_versions(change.cluster, state).get(way_back.node) == way_back.new
+    return has_new_version or not runs_outdated(change.spec(way_back.new, state, way_back.node), host.unit)
 
 
 def _why_too_late(state: ClusterState, way_back: Fallback) -> str:

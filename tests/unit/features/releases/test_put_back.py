@@ -327,3 +327,47 @@ def test_a_member_that_serves_after_a_failed_rollback_does_not_get_the_bad_relea
         downgrade(deployment, "3.5")
     assert world.machines["n2"].ready
     assert linked_program(deployment, "n2") == f"{Layout.release(NEW)}/etcd"
+
+
+@pytest.mark.parametrize("size", [3, 5])
+def test_a_member_that_comes_up_late_with_the_new_release_keeps_it(deploy_release, size):
+    """It is the last one, so the cluster version rises, and the old release would never start again."""
+    deployment = deploy_release("3.5.37", size=size)
+    world = release_world(deployment)
+    world.broken = {("n1", str(NEW))}
+    do = world._do
+
+    def retry_and_do(step):
+        if isinstance(step, WriteFiles) and world.machines["n1"].failed and world.broken:
+            world.broken = set()
+            world.start("n1")
+            world.settle()
+        do(step)
+
+    world._do = retry_and_do
+    with pytest.raises(Failed, match=r"n1 came back late with etcd 3\.6\.18, and is healthy"):
+        upgrade(deployment, NEW)
+    assert world.machines["n1"].ready
+    assert linked_program(deployment, "n1") == f"{Layout.release(NEW)}/etcd"
+    starts = deployment.starts()
+    upgrade(deployment, NEW)
+    assert_runs_release(deployment, NEW)
+    assert deployment.starts() == starts
+
+
+def test_a_member_that_crashes_before_it_has_the_new_release_is_not_rolled_back(deploy_release):
+    deployment = deploy_release("3.5.37")
+    world = release_world(deployment)
+    do = world._do
+
+    def crash_at_first_write(step):
+        if isinstance(step, WriteFiles) and step.host == "n2":
+            world._do = do
+            world.stop("n2")
+            raise Failed("n2: the disk is full")
+        do(step)
+
+    world._do = crash_at_first_write
+    with pytest.raises(Failed, match="the disk is full") as caught:
+        upgrade(deployment, NEW)
+    assert "rolled back" not in caught.value.message
