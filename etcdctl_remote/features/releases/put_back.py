@@ -114,8 +114,7 @@ def _find_failing_member(change: ReleaseChange, state: ClusterState, target: Ver
     old = change.cluster.version
     for node, version in installed_versions(change.cluster, state).items():
         host = state.hosts[node]
-        stopped_cleanly = (host.unit.active, host.unit.result) == ("inactive", "success")
-        failed = not (host.unit.running or stopped_cleanly)
+        failed = not (host.unit.running or host.unit.stopped_cleanly)
         downgrading = target <= version or downgrade_target(state)  # this run, or etcd
         if failed and old != version and str(old) in host.releases:
             way_back = Fallback(version, old, change.spec(old, state, node))

@@ -269,10 +269,19 @@ def advise_start(cluster: ClusterSpec, state: ClusterState, node: str = "") -> F
     )
     if state.has_quorum or has_unseen_data:
         can_deploy = is_managed(cluster) and not (state.unreachable or state.denied)
-        return run("deploy").or_else(run("start")) if can_deploy else wording_of(cluster, state).start(node)
+        if not can_deploy:
+            return wording_of(cluster, state).start(node)
+        if node in state.hosts and _was_only_stopped(state.hosts[node]):
+            return run("start").or_else(run("deploy"))
+        return run("deploy").or_else(run("start"))
     if majority_readdressed(cluster, state):
         return _advise_readdress(cluster, state)
     return _advise_without_quorum(cluster, state, node)
+
+
+def _was_only_stopped(host: HostState) -> bool:
+    """Whether nothing shows that a member needs new files. `deploy` would also roll out any edit of the inventory."""
+    return host.unit.stopped_cleanly and host.data is Data.MEMBER
 
 
 def _advise_readdress(cluster: ClusterSpec, state: ClusterState) -> Fix:

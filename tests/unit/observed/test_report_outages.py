@@ -70,6 +70,12 @@ def test_a_stopped_member_is_down() -> None:
     )
 
 
+def test_a_member_that_was_only_stopped_needs_no_deploy() -> None:
+    unit = UnitState("inactive", "dead", result="success")
+    (advice,) = status_of({**healthy_hosts(), "n2": HostState("n2", unit=unit, data=Data.MEMBER)}).advice
+    assert advice.endswith("then run `start`, or `deploy`")
+
+
 def test_hanging_member_gets_advice_to_restart_by_hand() -> None:
     """`deploy` and `start` do not touch a running member, so a manual restart is advised if that cannot cost the quorum."""
     report = status_of({**healthy_hosts(), "n3": HANGING_HOST})
