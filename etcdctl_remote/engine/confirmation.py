@@ -51,7 +51,6 @@ def confirm_and_execute[T](
     refuse_unreachable_peers(session, state, plan, dry_run=consent.dry_run)
     refuse_recorded(session.fleet, plan)  # if sudo would record a private key that we upload
     if consent.dry_run:
-        consent.refuse_other_name()
         return None
     if plan or plan.dangers:  # a plan without steps is false
         consent.obtain(plan)

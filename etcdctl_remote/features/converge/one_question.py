@@ -24,7 +24,6 @@ def close_gap(session: Session, consent: Consent, gap: Gap, due: Due) -> Plan:
     as_it_runs = replace(session, cluster=outlook.cluster)
     plan = _forecast(in_order, outlook, gap)
     if consent.dry_run:
-        consent.refuse_other_name()
         return plan
     if plan or plan.dangers:  # otherwise only the store has yet to forget a removed node
         consent.obtain(plan)

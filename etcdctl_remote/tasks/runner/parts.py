@@ -35,6 +35,7 @@ from .takeover import with_rebuild_parts
 
 def run_with_parts(session: Session, consent: Consent, policy: TaskPolicy, operation: Operation) -> Plan:
     """Run an operation, and the parts that its policy asks for. Return the plan that ran, or would in a dry run."""
+    consent.refuse_other_name()  # also if nothing is to do: that answer would be about the wrong cluster
     consent = replace(consent, only_differences=policy.task == "plan")
 
     def rehearse(as_root: Session) -> Plan:

@@ -87,6 +87,9 @@ def test_a_dry_run_names_the_check_that_has_to_write(terminal):
 
 def test_a_dry_run_refuses_the_name_of_another_cluster(terminal):
     assert terminal.run("restart --dry-run --confirm other").code == exit_codes.USAGE
+    for without_work in ("deploy --dry-run", "deploy"):
+        assert terminal.run(without_work).code == 0
+        assert terminal.run(f"{without_work} --confirm other").code == exit_codes.USAGE
 
 
 def test_a_dry_run_fails_if_the_replacement_would_stop_for_an_application(terminal):
