@@ -226,14 +226,19 @@ def _about_members(session: Session, facts: _Facts, on_members: Sequence[Finding
 
 def _about_data(cluster: ClusterSpec, facts: _Facts) -> Iterator[Finding]:
     doubt = facts.doubt
-    for finding in doubt.findings:  # the usual advice for these members would be wrong
-        yield replace(finding, layer=Layer.DATA, explains=consequences(finding.nodes, ANY_MEMBER_FAULT))
+    on_members = [  # the usual advice for these members would be wrong
+        replace(finding, layer=Layer.DATA, explains=consequences(finding.nodes, ANY_MEMBER_FAULT))
+        for finding in doubt.findings
+    ]
+    empty = [finding for finding in on_members if finding.code == "never-started"]
+    yield from (finding for finding in on_members if finding not in empty)
     if facts.fall:
         rebuild = advise_rebuild(doubt.copies or CopyRanking())
         yield replace(fall_finding(facts.fall, cluster.name, rebuild), layer=Layer.DATA)
     yield from facts.read.write_faults.result()  # before the gap, which a member that skips entries causes
     if gap := facts.read.gap.result():
         yield replace(gap.finding, layer=Layer.DATA)
+    yield from empty  # last, because a replacement is refused while the others differ
 
 
 def _open_changes(cluster: ClusterSpec, facts: _Facts) -> list[Finding]:
