@@ -143,7 +143,7 @@ def test_expired_ca_is_replaced_on_busy_hosts_after_confirming_the_cluster_name(
 
     # The inventory has edits that were never deployed: a fatal one, and then a version that no host has.
     deployed = lab3.inventory.read_text()
-    drive.edit(lab3, service="{InaccessiblePaths: /etc/etcd/pki}")
+    drive.edit(lab3, service="{SystemCallFilter: '~fdatasync'}")
     done = drive.run(lab3, "rotate-certs", "--confirm", lab3.name)
     assert done.code == exit_codes.REFUSED, done
     drive.assert_line(done, "would not start")
