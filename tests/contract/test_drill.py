@@ -230,7 +230,7 @@ def test_a_slow_drill_gives_no_verdict_if_an_expiry_hides_the_hash(programs: Rel
     """etcd 3.4 cannot hash the revision of a compaction once there is a later one."""
     release = programs("3.4.23")
     snapshot = snapshot_after(release, tmp_path, *LEASED, "compact 3")
-    with pytest.raises(Failed, match="a lease expired in the restored data") as caught:
+    with pytest.raises(Failed, match="the restored data changed before it was read") as caught:
         drill_locally(slowed(release, tmp_path / "slow"), snapshot, tmp_path / "drills")
     assert type(caught.value) is Failed  # and not its subclass Unrestorable
 
