@@ -92,9 +92,8 @@ def _switch_at_once(session: Session, consent: Consent, generation: Generation, 
     apply.check_signable(session, desired)
     if not generation.pending_requests:
         refuse_invalid_leaves(desired, state)
-    for step in planned.steps:
-        if isinstance(step, RestartEtcd):
-            refuse_unstartable(session, _at_own_release(desired, state.hosts[step.host]), state, [step.host])
+    if consent.dry_run:  # it only names the trial as skipped
+        _try_settings(session, desired, state, planned)
     install = partial(_install_new_ca, desired=desired, state=state, planned=planned)
     # No canary (a client that keeps writing, to measure the disruption): it could not connect with an expired CA.
     if planned and (executed := confirm_and_execute(session, consent, planned, state, install, canary=False)):
@@ -103,9 +102,17 @@ def _switch_at_once(session: Session, consent: Consent, generation: Generation, 
     return planned
 
 
+def _try_settings(session: Session, desired: DesiredState, state: ClusterState, planned: Plan) -> None:
+    """Refuse if a member that runs would not start from its new unit."""
+    for step in planned.steps:
+        if isinstance(step, RestartEtcd):
+            refuse_unstartable(session, _at_own_release(desired, state.hosts[step.host]), state, [step.host])
+
+
 def _install_new_ca(
     session: ConfirmedSession, desired: DesiredState, state: ClusterState, planned: Plan
 ) -> tuple[DesiredState, Plan]:
+    _try_settings(session, desired, state, planned)
     if desired.generation.pending_requests:  # the plan had placeholders: the real leaves are signed only now
         desired = apply.sign_certificates(session, desired)
         planned = replace(planned, stages=plan(desired, state).stages)
