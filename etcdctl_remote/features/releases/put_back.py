@@ -7,7 +7,7 @@ member on the old minor version. It also rolls back a *half-written* host, which
 The previous version can start only until the cluster version changes. A member that runs but reaches no peer is
 left as it is, because another version would not open its ports. So is a member whose host is shutting down.
 
-systemd retries a failed start at any moment, also between two of our writes. A member that then serves is never stopped.
+systemd retries a failed start at any moment, also between two of our writes. A member that then serves keeps that release.
 """
 
 from collections.abc import Callable
