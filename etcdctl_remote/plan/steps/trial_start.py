@@ -97,6 +97,8 @@ class TrialStart:
     """The directory of its certificates."""
     certificates: tuple[FileSpec, ...] = field(default=(), repr=False)
     """The certificates that are not on the host yet."""
+    enters: str = "/"
+    """A directory on the way to the member's certificates. The unit could hide it, and the trial may use a copy."""
     writes: tuple[str, ...] = ()
     """Files that etcd must be able to write or create. A directory ends in `/.`, and need not exist yet."""
     peers: tuple[str, ...] = ()
@@ -126,7 +128,7 @@ class TrialStart:
     def arguments(self) -> tuple[str, ...]:
         """What `scripts/install/trial_etcd.sh` is given."""
         lists = (*self.writes, "--", *self.peers, "--", *self.trial_only_flags, "--", *self.words)
-        return (self.release, self.address, self.name, self.pki, *lists)
+        return (self.release, self.address, self.name, self.pki, self.enters, *lists)
 
     def _files(self) -> tuple[FileSpec, ...]:
         """Return the certificates, `play` (the trial's script), etcd's `unit`, and the settings to apply `last`."""

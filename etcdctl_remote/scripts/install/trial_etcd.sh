@@ -1,9 +1,9 @@
 #!/bin/sh
 # As etcd's user and in its sandbox: start a cluster of one on free ports, and try a client and a joining member.
 # The last line printed is `@@` and the exit code.
-# Arguments: $1 the release, $2 the address, $3 the name, $4 the certificates; then three lists, each ended by
-# `--`: paths that etcd must be able to write, peer URLs of running members, flags of the temporary member; then
-# the flags of all.
+# Arguments: $1 the release, $2 the address, $3 the name, $4 the certificates, $5 a directory that etcd must be able
+# to enter; then three lists, each ended by `--`: paths that etcd must be able to write, peer URLs of running
+# members, flags of the temporary member; then the flags of all.
 # Writes: the working directory.
 #
 # The joining etcd gets an address that is not in the member list. So it reads all its settings, asks a member for
@@ -118,7 +118,11 @@ release=$1
 address=$2
 name=$3
 pki=$4
-shift 4
+[ -x "$5" ] || {
+  echo "the user $(id -un) cannot enter $5"
+  end 1
+}
+shift 5
 while [ "$1" != -- ]; do
   nearest=$1
   [ -e "$nearest" ] || nearest=${1%/*}

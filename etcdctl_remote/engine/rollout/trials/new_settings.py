@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from ....desired.etcd import logs, settings
 from ....desired.host import build_host_spec
 from ....desired.host.spec import FileSpec, HostSpec
-from ....desired.inventory.model import NodeSpec, TlsSpec, Version, url
+from ....desired.inventory.model import ClusterSpec, NodeSpec, TlsSpec, Version, url
 from ....desired.layout import Layout
 from ....observed.data.location import directory
 from ....observed.member.ports import as_running
@@ -118,6 +118,7 @@ def _trial_step(desired: DesiredState, state: ClusterState, spec: HostSpec, plac
         trial_only_flags=_single_member_flags(cluster.version, flags),
         pki=pki,
         certificates=place.certificates,
+        enters=_nearest_to_certificates(cluster, state.hosts[trial_node.name]),
         writes=(*writable_dirs, *logs.files(flags)) if on_own_host else (),
         peers=peers,
         is_first_start=place.first,
@@ -129,6 +130,17 @@ def dirs_to_chown(spec: HostSpec, host: HostState) -> set[str]:
     """Name the directories that are given to etcd's user before the start, such as a new disk that root owns."""
     pairs = ((folder, directory(host, folder.path)) for folder in spec.dirs)
     return {folder.path for folder, present in pairs if present and present.owner != folder.owner}
+
+
+def _nearest_to_certificates(cluster: ClusterSpec, host: HostState) -> str:
+    """Name the last directory on the way to the certificates that etcd's user can enter before any repair."""
+    nearest = "/"
+    for path in (cluster.paths.config, cluster.paths.pki):
+        present = directory(host, path)
+        if present is None or present.kind != "directory" or not present.holds_files_for(cluster.user):
+            break
+        nearest = path
+    return nearest
 
 
 def _unit_with_optional(spec: HostSpec, missing: Collection[str] | None) -> str:

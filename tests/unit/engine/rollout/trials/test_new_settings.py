@@ -7,6 +7,8 @@ In a *trial start*, a temporary etcd shows that it accepts the new settings, bef
 from collections.abc import Callable
 from dataclasses import replace
 
+import pytest
+
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.rollout.trials.new_settings import refuse_unstartable, trial_starts
 from etcdctl_remote.observed.host.file_state import PathState
@@ -54,3 +56,19 @@ def test_trial_start_does_not_write_to_a_data_directory_owned_by_root(
     paths = {**state.hosts["n1"].paths, "/var/lib/etcd": PathState("directory", 0o755, "root", "root")}
     state = with_host_fields(state, "n1", paths=paths)
     assert next(trial_starts(desired, state, ["n1"])).writes == ()
+
+
+@pytest.mark.parametrize(
+    ("closed", "entered"),
+    [("", "/etc/etcd/pki"), ("/etc/etcd/pki", "/etc/etcd"), ("/etc/etcd", "/")],
+)
+def test_trial_start_enters_the_directory_of_certificates_unless_it_needs_a_repair(
+    make_deployment, closed, entered
+):
+    """The trial may have its own copy of new certificates, and would then miss that the unit hides the real ones."""
+    deployment = make_deployment()
+    desired = DesiredState(deployment.cluster, deployment.session().certs.prepare(), {})
+    state = deployment.world.observe()
+    paths = {**state.hosts["n1"].paths, closed: PathState("directory", 0o700, "root", "root")}
+    state = with_host_fields(state, "n1", paths=paths)
+    assert next(trial_starts(desired, state, ["n1"])).enters == entered
