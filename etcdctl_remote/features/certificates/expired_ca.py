@@ -8,7 +8,7 @@ Expired leaves whose CA has lost its key need the same repair. But the key may s
 certificates may still be valid. So only `rotate-certs --ca` does that, and it is a danger.
 
 The units are written anew, and the inventory may have edits that `deploy` has refused meanwhile. So each member keeps
-its release, a running member's addresses may not change, and its settings get a trial start.
+its release, a running member's flags may not change, and its new unit gets a trial start.
 """
 
 from collections.abc import Iterable
@@ -17,13 +17,14 @@ from datetime import UTC, datetime
 from functools import partial
 
 from ...desired.etcd import settings
+from ...desired.host.build_host_spec import REVOCATION_LISTS
 from ...desired.host.spec import HostSpec
 from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply
 from ...engine.rollout.checks.data_unchanged import data_unchanged
 from ...engine.rollout.checks.release import version_of
 from ...engine.rollout.checks.safety import refuse_non_members
-from ...engine.rollout.desired_state import DesiredState, runs_outdated
+from ...engine.rollout.desired_state import DesiredState, runs_outdated, without_bootstrap_flags
 from ...engine.rollout.plan_notes import with_signing_notes
 from ...engine.rollout.restart_member import RESTART_DEADLINE
 from ...engine.rollout.switch_certificates import running_with_other_cas
@@ -45,6 +46,7 @@ from ...plan.step import Note, Plan, Stage, Step
 from ...plan.steps.node import RestartEtcd, StartEtcd
 from ...values import untrusted
 from ...values.dangers import Circumstance, Danger
+from ...values.quantities import join_first
 
 COST = Note.loss(
     "all members restart together: clients that are still connected lose service for some seconds",
@@ -58,6 +60,10 @@ KEY_LOST = "node certificates have expired, and the key of their CA is not on th
 FIND_THE_KEY = (
     "if there is a copy of the certificate store, run `certs.restore --from FILE`. If another tool created the CA, "
     "run `adopt --import CERT,KEY`. Then `rotate-certs` renews the certificates, and no application needs new files"
+)
+KEEP_THE_FLAGS = (
+    "take back that edit of the inventory, and run the task again. Afterwards you can make the change. "
+    "If no inventory fits all members, run `stop` first: stopped members start with the inventory's flags"
 )
 NEW_FILES = "until it has the new ca.crt and a new certificate (`certs.issue --name NAME --out FOLDER`)"
 
@@ -148,7 +154,7 @@ def plan(desired: DesiredState, state: ClusterState) -> Plan:
         name: _at_own_release(desired, host).spec(desired.cluster.node(name), host, formed=True)
         for name, host in state.hosts.items()
     }
-    _refuse_new_urls(specs.values(), state)
+    _refuse_other_flags(specs.values(), state)
     writes = [
         step for name, spec in specs.items() for step in files(spec, state.hosts[name], ["the new CAs"])
     ]
@@ -193,18 +199,30 @@ def _at_own_release(desired: DesiredState, host: HostState) -> DesiredState:
     return replace(desired, cluster=settings.at_release(cluster, version))
 
 
-def _refuse_new_urls(specs: Iterable[HostSpec], state: ClusterState) -> None:
-    """Refuse to move a running member to another address, port or scheme: its peers would not find it there."""
+def _refuse_other_flags(specs: Iterable[HostSpec], state: ClusterState) -> None:
+    """Refuse to change a running member's addresses, TLS or settings: the checks for that need a quorum."""
     reasons = {}
     for spec in specs:
-        running_flags = state.hosts[spec.node].unit.flags or ()
-        peer_urls = (flag for flag in running_flags if flag.startswith("--initial-advertise-peer-urls="))
-        if changed := next((flag for flag in peer_urls if flag not in spec.flags), ""):
-            reasons[spec.node] = f"runs with {untrusted.line(changed)}, but the inventory has another URL"
+        if flags := state.hosts[spec.node].unit.flags:
+            running = _from_inventory(flags)
+            wanted = _from_inventory(spec.flags)
+            if dropped := running - wanted:
+                reasons[spec.node] = f"runs with {_listed(dropped)}, unlike the inventory"
+            elif added := wanted - running:
+                reasons[spec.node] = f"runs without {_listed(added)}, unlike the inventory"
     if reasons:
         raise Refused.unchanged(
-            "the members must keep their peer URLs while the CA is replaced",
-            "take back the edit of the addresses, `ports` or `tls` in the inventory, and run the task again. "
-            "Afterwards you can make that change",
+            "the members must keep their addresses and settings while the CA is replaced",
+            KEEP_THE_FLAGS,
             reasons,
         )
+
+
+def _from_inventory(flags: Iterable[str]) -> set[str]:
+    """Leave out the flags of a bootstrap, and those that come and go with a file of the certificate store."""
+    of_the_store = tuple(f"--{name}=" for name in (*REVOCATION_LISTS, "auth-token"))
+    return {flag for flag in without_bootstrap_flags(flags) if not flag.startswith(of_the_store)}
+
+
+def _listed(flags: Iterable[str]) -> str:
+    return untrusted.line(join_first(sorted(flags), 3))

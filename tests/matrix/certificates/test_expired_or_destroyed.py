@@ -141,14 +141,20 @@ def test_expired_ca_is_replaced_on_busy_hosts_after_confirming_the_cluster_name(
     assert done.code == exit_codes.USAGE, done  # not confirmed
     assert drive.pids(lab3) == pids
 
-    # The inventory has edits that were never deployed: a fatal one, and then a version that no host has.
+    # The inventory has edits that were never deployed: fatal ones, and then a version that no host has.
     deployed = lab3.inventory.read_text()
-    drive.edit(lab3, service="{SystemCallFilter: '~fdatasync'}")
-    done = drive.run(lab3, "rotate-certs", "--confirm", lab3.name)
-    assert done.code == exit_codes.REFUSED, done
-    drive.assert_line(done, "would not start")
-    assert drive.pids(lab3) == pids
-    drive.edit(lab3, service="{}", version="3.6.14")
+    for edit, why in (
+        ({"service": "{SystemCallFilter: '~fdatasync'}"}, "would not start"),
+        ({"service": "{InaccessiblePaths: /etc/etcd/pki}"}, "cannot enter /etc/etcd/pki"),
+        ({"settings": "{quota-backend-bytes: 16777216}"}, "runs without --quota-backend-bytes=16777216"),
+    ):
+        drive.edit(lab3, **edit)
+        done = drive.run(lab3, "rotate-certs", "--confirm", lab3.name)
+        assert done.code == exit_codes.REFUSED, done
+        drive.assert_line(done, why)
+        assert drive.pids(lab3) == pids
+        lab3.inventory.write_text(deployed)
+    drive.edit(lab3, version="3.6.14")
 
     with faults.busy(lab3.nodes):
         done = drive.must(lab3, "rotate-certs", "--confirm", lab3.name)
@@ -184,3 +190,25 @@ def test_missing_or_swapped_certificate_files_are_repaired(lab3: Lab) -> None:
     for name in ("n1", "n3"):
         assert drive.pids(lab3)[name] == pids[name]
     drive.assert_converged(lab3)
+
+
+def test_expired_ca_of_a_single_member_with_auth_is_replaced_after_a_stop(lab_factory) -> None:
+    lab1 = lab_factory(nodes=1)
+    create_backdated_store(lab1, ago=timedelta(days=1) - 2 * CA_TIME_LEFT, ca_days=1, leaf_days=1)
+    expiry = time.time() + 2 * CA_TIME_LEFT.total_seconds()
+    drive.edit(lab1, pki="{leaf_days: 300}", auth="true")
+    drive.deploy(lab1)
+    drive.put(lab1.nodes[0], "before", "1")
+    while time.time() < expiry:
+        time.sleep(0.5)
+
+    drive.edit(lab1, settings="{max-wals: 4}")
+    refused = drive.run(lab1, "rotate-certs", "--confirm", lab1.name)
+    assert refused.code == exit_codes.REFUSED, refused
+    drive.assert_line(refused, "n1", "runs without --max-wals=4")
+    drive.assert_line(refused, "run `stop` first")
+
+    drive.must(lab1, "stop", "--confirm", lab1.name)
+    drive.must(lab1, "rotate-certs", "--confirm", lab1.name)
+    assert drive.get(lab1.nodes[0], "before") == "1"
+    drive.assert_converged(lab1)

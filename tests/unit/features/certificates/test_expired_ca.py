@@ -6,14 +6,17 @@ starts. `assert_converged` checks that nothing is left to do. A *leaf* is a node
 """
 
 from dataclasses import replace
+from functools import partial
 
 import pytest
 
-from etcdctl_remote.desired.inventory.model import Version
+from etcdctl_remote.desired.inventory.model import TlsSpec, Version
 from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.features.deploy.start_stop import stop
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.plan.steps.node import RestartEtcd, StartEtcd
 from tests.simulation.cluster import Crash
+from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, DeploymentFactory, days_ago, step_hosts
 
 SHORT_VALIDITY = "leaf_days: 90, ca_days: 100"
@@ -135,11 +138,42 @@ def test_members_keep_their_release_if_the_inventory_has_another(make_deployment
     deployment.assert_converged()
 
 
-def test_an_edit_of_the_peer_port_is_refused_before_any_change(make_deployment):
+def with_ports(cluster, **ports):
+    return replace(cluster, ports=replace(cluster.ports, **ports))
+
+
+def with_setting(cluster, name, value):
+    nodes = tuple(replace(node, settings={**node.settings, name: value}) for node in cluster.nodes)
+    return replace(cluster, nodes=nodes)
+
+
+@pytest.mark.parametrize(
+    ("edit", "seen"),
+    [
+        (partial(with_ports, peer=2390), "with --initial-advertise-peer-urls=https://10.0.0.1:2380"),
+        (partial(with_ports, client=2389), "with --advertise-client-urls=https://10.0.0.1:2379"),
+        (partial(replace, tls=TlsSpec(clients="off")), "with --advertise-client-urls=https://10.0.0.1:2379"),
+        (partial(with_setting, name="quota-backend-bytes", value="4096"), "--quota-backend-bytes="),
+        (partial(with_setting, name="max-wals", value="1"), "without --max-wals=1"),
+    ],
+    ids=["peer port", "client port", "client TLS", "quota", "new setting"],
+)
+def test_an_edit_of_a_flag_is_refused_before_any_change(make_deployment, edit, seen):
     deployment = expired_deployment(make_deployment)
     store_before = deployment.stored_certificates.state_when_read
-    deployment.cluster = replace(deployment.cluster, ports=replace(deployment.cluster.ports, peer=2390))
-    with pytest.raises(Refused, match="must keep their peer URLs") as caught:
+    deployment.cluster = edit(deployment.cluster)
+    with pytest.raises(Refused, match="must keep their addresses and settings") as caught:
         deployment.rotate(confirm="demo")
-    assert "--initial-advertise-peer-urls=https://10.0.0.1:2380" in caught.value.hosts["n1"]
+    assert seen in caught.value.hosts["n1"]
     assert (deployment.stored_certificates.state_when_read, deployment.world.done) == (store_before, [])
+
+
+def test_stop_is_the_way_out_if_no_inventory_fits(make_deployment):
+    deployment = expired_deployment(make_deployment)
+    deployment.cluster = with_setting(deployment.cluster, "max-wals", "1")
+    with pytest.raises(Refused) as caught:
+        deployment.rotate(confirm="demo")
+    assert "run `stop` first" in caught.value.hint
+    stop(deployment.session(), unattended_consent([], confirm="demo"))
+    deployment.rotate(confirm="demo")
+    deployment.assert_converged()
