@@ -109,6 +109,12 @@ def without_bootstrap_flags(flags: Iterable[str]) -> set[str]:
     return {flag for flag in flags if flag.partition("=")[0].lstrip('"-') not in BOOTSTRAP_ONLY}
 
 
+def flags_in_unit(text: str) -> set[str]:
+    """Return the flags as a unit of ours spells them, without those of a bootstrap."""
+    lines = (line.strip().removesuffix(" \\") for line in text.splitlines())
+    return without_bootstrap_flags(line for line in lines if line.startswith(("--", '"--')))
+
+
 def as_paths(spec: HostSpec) -> dict[str, PathState]:
     """Return the paths as they would be observed on a host in the desired state."""
     return paths_of(spec.dirs, spec.files, spec.links)

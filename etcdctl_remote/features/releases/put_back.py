@@ -21,7 +21,7 @@ from ...desired.layout import Layout
 from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout.checks.data_unchanged import data_unchanged
 from ...engine.rollout.checks.safety import refuse_unreachable
-from ...engine.rollout.desired_state import runs_outdated, without_bootstrap_flags
+from ...engine.rollout.desired_state import flags_in_unit, runs_outdated, without_bootstrap_flags
 from ...engine.rollout.restart_member import restart_stages
 from ...engine.rollout.stability import observe_stable
 from ...engine.rollout.trials.peer_links import refuse_partitioned
@@ -188,8 +188,11 @@ def _start_old(
             _keep_new(session, change, way_back, later)
             message = f"{node} came back late with etcd {new}, and is healthy: {problem.message}"
             raise Failed(message, RERUN, rerun=True) from problem
-        recovered = not replaceable(change.cluster, state) and _start_new(session, change, way_back)
-        if_recovered = f"; it is now healthy on {new}" if recovered else ""
+        if_recovered = ""
+        if _serves(later, node, old):
+            if_recovered = f"; it is now healthy on {old}"
+        elif not replaceable(change.cluster, state) and _start_new(session, change, way_back):
+            if_recovered = f"; it is now healthy on {new}"
         raise Failed(
             f"{node} did not come back with etcd {new}: {problem.message}; the rollback to {old} failed too: "
             f"{rollback_problem.message}{if_recovered}",
@@ -322,6 +325,4 @@ def _has_flags_of(text: str, process: UnitState) -> bool:
     """Whether a unit has the process's command line. The digest cannot tell: it survives an edit by hand."""
     if process.flags is None:
         return True
-    written = (line.strip().removesuffix(" \\") for line in text.splitlines())
-    unit_flags = without_bootstrap_flags(line for line in written if line.startswith(("--", '"--')))
-    return unit_flags == set(map(escape_argument, without_bootstrap_flags(process.flags)))
+    return flags_in_unit(text) == set(map(escape_argument, without_bootstrap_flags(process.flags)))

@@ -355,6 +355,25 @@ def test_a_member_that_comes_up_late_with_the_new_release_keeps_it(deploy_releas
     assert deployment.starts() == starts
 
 
+def test_a_rollback_that_fails_but_leaves_a_serving_member_advises_no_replacement(deploy_release):
+    deployment = deploy_release("3.5.37")
+    world = release_world(deployment)
+    world.broken = {("n2", str(NEW))}
+    do = world._do
+
+    def do_and_lose_the_answer(step):
+        was_down = world.machines["n2"].failed
+        do(step)
+        world.settle()
+        if was_down and world.machines["n2"].ready:
+            raise Failed("n2: systemd did not answer")
+
+    world._do = do_and_lose_the_answer
+    with pytest.raises(Failed, match=r"did not answer; it is now healthy on 3\.5\.37") as caught:
+        upgrade(deployment, NEW)
+    assert "replace-node" not in caught.value.hint
+
+
 def test_a_member_that_crashes_before_it_has_the_new_release_is_not_rolled_back(deploy_release):
     deployment = deploy_release("3.5.37")
     world = release_world(deployment)
