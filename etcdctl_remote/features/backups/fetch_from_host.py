@@ -8,7 +8,6 @@ Dangers, and what is done about them:
 """
 
 import hashlib
-import os
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -23,6 +22,7 @@ from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
 from ...engine.session.stray_records import read_strays
 from ...errors import Unreachable, UsageError, mark_unchanged
+from ...local import presence
 from ...observed.state import ClusterState
 from ...values.untrusted import line
 from .backup_copies import add_backup_for_log_gap, list_backups, store_of_one_backup
@@ -83,7 +83,7 @@ def parse_host_copy(cluster: ClusterSpec, text: str, folder: Path, *, foreign: b
 
 def _is_local_file(cluster: ClusterSpec, text: str) -> bool:
     stores = [folder_of(place, cluster.source).path for place in cluster.backup.to if not is_address(place)]
-    return any(os.path.isfile(folder / text) for folder in (Path(), *stores))  # noqa: PTH113 (it never raises)
+    return any(presence.surely(presence.is_file, folder / text) for folder in (Path(), *stores))
 
 
 def local_snapshot(session: Session, copy: ChosenBackup, *, dry_run: bool = False) -> FetchedBackup:

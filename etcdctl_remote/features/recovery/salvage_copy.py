@@ -83,7 +83,7 @@ def _refuse_paths(request: CopyRequest) -> None:
         "--etcd": request.etcd,
     }
     for flag, path in paths_by_flag.items():
-        if path and not (os.path.isdir(path) or os.path.isfile(path)):  # noqa: PTH112, PTH113 (these never raise)
+        if path and not (presence.surely(presence.is_dir, path) or presence.surely(presence.is_file, path)):
             raise UsageError(f"{flag} {path}: there is no such file or folder that your user can reach")
     out = request.out
     if request.wal and not presence.is_dir(request.source):
