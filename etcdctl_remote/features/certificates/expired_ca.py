@@ -8,7 +8,7 @@ Expired leaves whose CA has lost its key need the same repair. But the key may s
 certificates may still be valid. So only `rotate-certs --ca` does that, and it is a danger.
 
 The units are written anew, and the inventory may have edits that `deploy` has refused meanwhile. So each member keeps
-its release, a running member's flags may not change, and its new unit gets a trial start.
+its release, edited flags are refused, and a running member's new unit gets a trial start.
 """
 
 from collections.abc import Iterable
@@ -17,17 +17,21 @@ from datetime import UTC, datetime
 from functools import partial
 
 from ...desired.etcd import settings
-from ...desired.host.build_host_spec import REVOCATION_LISTS
 from ...desired.host.spec import HostSpec
+from ...desired.layout import Layout
 from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply
 from ...engine.rollout.checks.data_unchanged import data_unchanged
 from ...engine.rollout.checks.release import version_of
 from ...engine.rollout.checks.safety import refuse_non_members
-from ...engine.rollout.desired_state import DesiredState, runs_outdated, without_bootstrap_flags
+from ...engine.rollout.desired_state import DesiredState, flags_in_unit, runs_outdated
 from ...engine.rollout.plan_notes import with_signing_notes
 from ...engine.rollout.restart_member import RESTART_DEADLINE
-from ...engine.rollout.switch_certificates import running_with_other_cas
+from ...engine.rollout.switch_certificates import (
+    refuse_other_secrets,
+    running_with_other_cas,
+    with_deployed_auth,
+)
 from ...engine.rollout.trials.new_certificates import refuse_invalid_leaves
 from ...engine.rollout.trials.new_settings import refuse_unstartable
 from ...engine.session.consent import Consent
@@ -61,10 +65,6 @@ FIND_THE_KEY = (
     "if there is a copy of the certificate store, run `certs.restore --from FILE`. If another tool created the CA, "
     "run `adopt --import CERT,KEY`. Then `rotate-certs` renews the certificates, and no application needs new files"
 )
-KEEP_THE_FLAGS = (
-    "take back that edit of the inventory, and run the task again. Afterwards you can make the change. "
-    "If no inventory fits all members, run `stop` first: stopped members start with the inventory's flags"
-)
 NEW_FILES = "until it has the new ca.crt and a new certificate (`certs.issue --name NAME --out FOLDER`)"
 
 
@@ -93,6 +93,7 @@ def _switch_at_once(session: Session, consent: Consent, generation: Generation, 
     """Bring all members to `generation`. `preface` has the plan's title, and what the operator must know first."""
     desired = DesiredState(session.cluster, generation)
     state = apply.observe(session, desired)
+    desired = with_deployed_auth(desired, state)
     refuse_wrong_clock(state)
     planned = preface.then(with_signing_notes(plan(desired, state), desired))
     apply.check_signable(session, desired)
@@ -150,11 +151,12 @@ def was_interrupted(desired: DesiredState, state: ClusterState) -> bool:
 def plan(desired: DesiredState, state: ClusterState) -> Plan:
     """Write all files, then restart members with an old configuration and start those that are down."""
     refuse_non_members(desired, state)
+    refuse_other_secrets(desired, state)
     specs = {
         name: _at_own_release(desired, host).spec(desired.cluster.node(name), host, formed=True)
         for name, host in state.hosts.items()
     }
-    _refuse_other_flags(specs.values(), state)
+    _refuse_edited_flags(desired.cluster.paths, specs.values(), state)
     writes = [
         step for name, spec in specs.items() for step in files(spec, state.hosts[name], ["the new CAs"])
     ]
@@ -199,30 +201,33 @@ def _at_own_release(desired: DesiredState, host: HostState) -> DesiredState:
     return replace(desired, cluster=settings.at_release(cluster, version))
 
 
-def _refuse_other_flags(specs: Iterable[HostSpec], state: ClusterState) -> None:
-    """Refuse to change a running member's addresses, TLS or settings: the checks for that need a quorum."""
-    reasons = {}
-    for spec in specs:
-        if flags := state.hosts[spec.node].unit.flags:
-            running = _from_inventory(flags)
-            wanted = _from_inventory(spec.flags)
-            if dropped := running - wanted:
-                reasons[spec.node] = f"runs with {_listed(dropped)}, unlike the inventory"
-            elif added := wanted - running:
-                reasons[spec.node] = f"runs without {_listed(added)}, unlike the inventory"
-    if reasons:
+def _refuse_edited_flags(paths: Layout, specs: Iterable[HostSpec], state: ClusterState) -> None:
+    """Refuse addresses, TLS or settings that were never deployed: the checks for such a change need a quorum.
+
+    After an interrupted deploy no inventory fits all members, so it must fit only half of them.
+    """
+    differences = {
+        spec.node: _other_flags(paths, spec, unit.text)
+        for spec in specs
+        if (unit := state.hosts[spec.node].paths.get(Layout.UNIT)) and unit.text
+    }
+    reasons = {name: difference for name, difference in differences.items() if difference}
+    if 2 * len(reasons) > len(differences):
         raise Refused.unchanged(
             "the members must keep their addresses and settings while the CA is replaced",
-            KEEP_THE_FLAGS,
+            "make the inventory agree with these units, and run the task again. Afterwards you can make that change",
             reasons,
         )
 
 
-def _from_inventory(flags: Iterable[str]) -> set[str]:
-    """Leave out the flags of a bootstrap, and those that come and go with a file of the certificate store."""
-    of_the_store = tuple(f"--{name}=" for name in (*REVOCATION_LISTS, "auth-token"))
-    return {flag for flag in without_bootstrap_flags(flags) if not flag.startswith(of_the_store)}
-
-
-def _listed(flags: Iterable[str]) -> str:
-    return untrusted.line(join_first(sorted(flags), 3))
+def _other_flags(paths: Layout, spec: HostSpec, unit: str) -> str:
+    """Say how a unit's flags differ from the desired ones. Those that name a file of the store may come and go."""
+    new_unit = next(file.data.decode() for file in spec.files if file.path == Layout.UNIT)
+    installed, wanted = (
+        {flag for flag in flags_in_unit(text) if f"={paths.certificates}/" not in flag}
+        for text in (unit, new_unit)
+    )
+    if installed == wanted:
+        return ""
+    verb, flags = ("has", installed - wanted) if installed - wanted else ("lacks", wanted - installed)
+    return f"its unit {verb} {untrusted.line(join_first(sorted(flags), 3))}, unlike the inventory"

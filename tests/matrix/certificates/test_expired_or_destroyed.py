@@ -146,7 +146,7 @@ def test_expired_ca_is_replaced_on_busy_hosts_after_confirming_the_cluster_name(
     for edit, why in (
         ({"service": "{SystemCallFilter: '~fdatasync'}"}, "would not start"),
         ({"service": "{InaccessiblePaths: /etc/etcd/pki}"}, "cannot enter /etc/etcd/pki"),
-        ({"settings": "{quota-backend-bytes: 16777216}"}, "runs without --quota-backend-bytes=16777216"),
+        ({"settings": "{quota-backend-bytes: 16777216}"}, "lacks --quota-backend-bytes=16777216"),
     ):
         drive.edit(lab3, **edit)
         done = drive.run(lab3, "rotate-certs", "--confirm", lab3.name)
@@ -192,7 +192,7 @@ def test_missing_or_swapped_certificate_files_are_repaired(lab3: Lab) -> None:
     drive.assert_converged(lab3)
 
 
-def test_expired_ca_of_a_single_member_with_auth_is_replaced_after_a_stop(lab_factory) -> None:
+def test_a_stopped_member_with_auth_gets_a_new_ca_and_no_undeployed_edit(lab_factory) -> None:
     lab1 = lab_factory(nodes=1)
     create_backdated_store(lab1, ago=timedelta(days=1) - 2 * CA_TIME_LEFT, ca_days=1, leaf_days=1)
     expiry = time.time() + 2 * CA_TIME_LEFT.total_seconds()
@@ -202,13 +202,17 @@ def test_expired_ca_of_a_single_member_with_auth_is_replaced_after_a_stop(lab_fa
     while time.time() < expiry:
         time.sleep(0.5)
 
-    drive.edit(lab1, settings="{max-wals: 4}")
+    drive.must(lab1, "stop", "--confirm", lab1.name)
+    deployed = lab1.inventory.read_text()
+    drive.edit(lab1, ports="{peer: 2390}")
     refused = drive.run(lab1, "rotate-certs", "--confirm", lab1.name)
     assert refused.code == exit_codes.REFUSED, refused
-    drive.assert_line(refused, "n1", "runs without --max-wals=4")
-    drive.assert_line(refused, "run `stop` first")
+    drive.assert_line(refused, "n1", "its unit has --initial-advertise-peer-urls=")
 
-    drive.must(lab1, "stop", "--confirm", lab1.name)
+    lab1.inventory.write_text(deployed)
+    drive.edit(lab1, auth="false")
     drive.must(lab1, "rotate-certs", "--confirm", lab1.name)
+    assert execute(lab1.nodes[0], f"stat -c %a {drive.PKI}/etcdctl.key").strip() == "600"
+    lab1.inventory.write_text(deployed)
     assert drive.get(lab1.nodes[0], "before") == "1"
     drive.assert_converged(lab1)

@@ -6,17 +6,17 @@ starts. `assert_converged` checks that nothing is left to do. A *leaf* is a node
 """
 
 from dataclasses import replace
+from datetime import timedelta
 from functools import partial
 
 import pytest
 
 from etcdctl_remote.desired.inventory.model import TlsSpec, Version
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.features.deploy.start_stop import stop
+from etcdctl_remote.pki import rotation
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.plan.steps.node import RestartEtcd, StartEtcd
 from tests.simulation.cluster import Crash
-from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, DeploymentFactory, days_ago, step_hosts
 
 SHORT_VALIDITY = "leaf_days: 90, ca_days: 100"
@@ -147,19 +147,22 @@ def with_setting(cluster, name, value):
     return replace(cluster, nodes=nodes)
 
 
+@pytest.mark.parametrize("stopped", [False, True], ids=["running", "stopped"])
 @pytest.mark.parametrize(
     ("edit", "seen"),
     [
-        (partial(with_ports, peer=2390), "with --initial-advertise-peer-urls=https://10.0.0.1:2380"),
-        (partial(with_ports, client=2389), "with --advertise-client-urls=https://10.0.0.1:2379"),
-        (partial(replace, tls=TlsSpec(clients="off")), "with --advertise-client-urls=https://10.0.0.1:2379"),
-        (partial(with_setting, name="quota-backend-bytes", value="4096"), "--quota-backend-bytes="),
-        (partial(with_setting, name="max-wals", value="1"), "without --max-wals=1"),
+        (partial(with_ports, peer=2390), "has --initial-advertise-peer-urls=https://10.0.0.1:2380"),
+        (partial(with_ports, client=2389), "has --advertise-client-urls=https://10.0.0.1:2379"),
+        (partial(replace, tls=TlsSpec(clients="off")), "has --advertise-client-urls=https://10.0.0.1:2379"),
+        (partial(with_setting, name="quota-backend-bytes", value="4096"), "lacks --quota-backend-bytes=4096"),
+        (partial(with_setting, name="auth-token", value="simple"), "lacks --auth-token=simple"),
     ],
-    ids=["peer port", "client port", "client TLS", "quota", "new setting"],
+    ids=["peer port", "client port", "client TLS", "quota", "auth token"],
 )
-def test_an_edit_of_a_flag_is_refused_before_any_change(make_deployment, edit, seen):
+def test_an_edit_of_a_flag_is_refused_before_any_change(make_deployment, edit, seen, stopped):
     deployment = expired_deployment(make_deployment)
+    if stopped:
+        deployment.world.stop_all()
     store_before = deployment.stored_certificates.state_when_read
     deployment.cluster = edit(deployment.cluster)
     with pytest.raises(Refused, match="must keep their addresses and settings") as caught:
@@ -168,12 +171,53 @@ def test_an_edit_of_a_flag_is_refused_before_any_change(make_deployment, edit, s
     assert (deployment.stored_certificates.state_when_read, deployment.world.done) == (store_before, [])
 
 
-def test_stop_is_the_way_out_if_no_inventory_fits(make_deployment):
-    deployment = expired_deployment(make_deployment)
-    deployment.cluster = with_setting(deployment.cluster, "max-wals", "1")
+@pytest.fixture
+def aged(make_deployment):
+    """A cluster that works. Its CAs expire in 100 days."""
+    return make_deployment(born=days_ago(300), pki="leaf_days: 390, ca_days: 400")
+
+
+def take_aged_cas_for_expired(monkeypatch):
+    expired_ports = rotation.expired_ports
+    monkeypatch.setattr(
+        rotation, "expired_ports", lambda cas, now: expired_ports(cas, now + timedelta(days=200))
+    )
+
+
+def test_members_of_an_interrupted_deploy_get_the_flags_that_most_have(aged, monkeypatch):
+    deployed = aged.cluster
+    edited = with_setting(deployed, "max-wals", "1")
+    aged.cluster = replace(deployed, nodes=(edited.nodes[0], *deployed.nodes[1:]))
+    aged.deploy()
+    take_aged_cas_for_expired(monkeypatch)
+
+    aged.cluster = edited
     with pytest.raises(Refused) as caught:
-        deployment.rotate(confirm="demo")
-    assert "run `stop` first" in caught.value.hint
-    stop(deployment.session(), unattended_consent([], confirm="demo"))
-    deployment.rotate(confirm="demo")
-    deployment.assert_converged()
+        aged.rotate(confirm="demo")
+    assert set(caught.value.hosts) == {"n2", "n3"}
+
+    aged.cluster = deployed
+    aged.rotate(confirm="demo")
+    aged.assert_converged()
+
+
+def test_an_undeployed_edit_of_auth_does_not_expose_the_root_key(aged, monkeypatch):
+    aged.cluster = replace(aged.cluster, auth=True)
+    aged.deploy()
+    take_aged_cas_for_expired(monkeypatch)
+    aged.cluster = replace(aged.cluster, auth=False)
+    assert aged.rotate(confirm="demo").title == "replace the expired CA of demo"
+    for machine in aged.world.machines.values():
+        current = machine.paths["/etc/etcd/pki/current"].target
+        assert machine.paths[f"/etc/etcd/pki/{current}/etcdctl.key"].mode == 0o600
+
+
+def test_a_store_from_before_auth_is_refused(aged, monkeypatch, tmp_path):
+    older = aged.store.root.copy(tmp_path / "older", follow_symlinks=False, preserve_metadata=True)
+    aged.cluster = replace(aged.cluster, auth=True)
+    aged.deploy()
+    aged.store.root.move(tmp_path / "newer")
+    older.move(aged.store.root)
+    take_aged_cas_for_expired(monkeypatch)
+    with pytest.raises(Refused, match="older than etcd's auth"):
+        aged.rotate(confirm="demo")
