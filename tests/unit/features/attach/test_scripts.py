@@ -6,6 +6,7 @@ arguments; an empty argument means that there is no such thing, for example no u
 
 import base64
 import os
+import shutil
 import subprocess
 
 import pytest
@@ -172,7 +173,8 @@ def test_the_log_of_a_container_includes_its_standard_error(tmp_path):
 @runs("attach/version")
 def test_a_binary_is_asked_for_its_version_but_a_script_is_not_run(tmp_path):
     assert "version" in script_output("attach/version", os.getuid(), "/bin/bash", "--version")
-    assert "version" in script_output("attach/version", os.getuid(), "head", "--version")
+    of_head = subprocess.check_output([shutil.which("head"), "--version"], text=True)
+    assert script_output("attach/version", os.getuid(), "head", "--version") == of_head
     wrapper = fake_program(tmp_path / "etcd", "echo started")
     assert script_output("attach/version", os.getuid(), wrapper, "--version") == ""
 
