@@ -5,6 +5,7 @@
 . lib/client.sh
 . lib/durable.sh
 . lib/etcd_log.sh
+. lib/exec_etcd.sh
 . lib/free_kib.sh
 . lib/temporary_root.sh
 
@@ -38,7 +39,7 @@ require_room() {
 start_etcd() {
   cd -- "$place" && temporary_root "$1" || exit 1
   shift
-  env -i PATH="$PATH" ETCD_UNSUPPORTED_ARCH=arm64 sh -c 'echo $$ >pid; exec "$@"' sh \
+  exec_etcd sh -c 'echo $$ >pid; exec "$@"' sh \
     "$programs/etcd" "$@" --name=copy --quota-backend-bytes=-1 \
     --listen-client-urls=unixs://localhost:0 --advertise-client-urls=unixs://localhost:0 --listen-peer-urls=unix://peer:0 \
     --initial-cluster=copy=http://copy:1 --initial-advertise-peer-urls=http://copy:1 --client-cert-auth \

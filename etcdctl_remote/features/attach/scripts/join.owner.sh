@@ -5,6 +5,7 @@
 
 . lib/durable.sh
 . lib/etcd_log.sh
+. lib/exec_etcd.sh
 
 discard() {
   { kill -9 "$etcd" && wait; } 2>/dev/null
@@ -35,7 +36,7 @@ etcd=
 trap discard EXIT
 trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
 # With a quota below the cluster's, it would raise an alarm for all members.
-env -i PATH="$PATH" ETCD_UNSUPPORTED_ARCH=arm64 "$@" --data-dir="$place" --initial-cluster-state=existing \
+exec_etcd "$@" --data-dir="$place" --initial-cluster-state=existing \
   --quota-backend-bytes=-1 --listen-client-urls=unix://localhost:0 >log 2>&1 &
 etcd=$!
 echo "$etcd" >pid

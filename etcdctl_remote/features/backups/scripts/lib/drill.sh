@@ -10,6 +10,7 @@
 
 . lib/client.sh
 . lib/etcd_log.sh
+. lib/exec_etcd.sh
 . lib/free_kib.sh
 . lib/temporary_root.sh
 
@@ -54,7 +55,7 @@ alone() {
 begin() {
   output=$1
   shift
-  env -i PATH="$PATH" ETCD_UNSUPPORTED_ARCH=arm64 sh -c 'echo $$ >pid; exec "$@"' sh \
+  exec_etcd sh -c 'echo $$ >pid; exec "$@"' sh \
     nice -n 19 $idle "$@" 4>&- >"$output" 2>&1 &
 }
 

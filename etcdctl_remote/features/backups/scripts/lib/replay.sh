@@ -4,10 +4,11 @@
 # shellcheck disable=SC2154 # the script that includes this sets `programs`
 
 . lib/etcd_log.sh
+. lib/exec_etcd.sh
 
 # A command of etcd's with the flags of the temporary member. A signal ends it at once.
 run_to_end() {
-  env -i PATH="$PATH" ETCD_UNSUPPORTED_ARCH=arm64 "$@" --data-dir=data --name=salvage --initial-cluster-token=salvage \
+  exec_etcd "$@" --data-dir=data --name=salvage --initial-cluster-token=salvage \
     --initial-cluster=salvage=unix://peer:0,absent=unix://absent:0 --initial-advertise-peer-urls=unix://peer:0 >log 2>&1 &
   etcd=$!
   echo "$etcd" >pid
