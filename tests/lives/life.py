@@ -225,18 +225,26 @@ class Life:
         status = self.status or self.run("status -o json").json()
         self.status = status
         advice = zip(status["advice_codes"], status["advice"], strict=True)
-        relevant = [(code, text) for code, text in advice if not self._is_about_revoked(code, text)]
+        relevant = [(code, text) for code, text in advice if not self._is_about_our_checks(code, text)]
         if "store-outdated" in status["advice_codes"]:  # which says how to catch up
             relevant = [(code, text) for code, text in relevant if code != "not-checked"]
         serious_codes = {code for code, _ in relevant} - HARMLESS
         assert serious_codes or status["state"] == "healthy", status
         return [text for code, text in relevant if code not in (*HARMLESS, *but)]
 
-    def _is_about_revoked(self, code, text):
+    def _is_about_our_checks(self, code, text):
+        return code == "client-rejected" and (self._is_about_revoked(text) or self._is_about_reader(text))
+
+    def _is_about_reader(self, text):
+        """Whether our own check `clients` caused this advice. It tries a write as each client that may only read."""
+        denied = re.search(r'the user "([\w-]+)(@\d+)?" .*: auth: permission denied', text)
+        clients = self.inventory.get("clients", {})
+        return denied is not None and clients.get(denied[1], {}).get("access") == "read"
+
+    def _is_about_revoked(self, text):
         """Whether our own check `revoked` caused this advice. It connects from here with withdrawn certificates."""
         return (
-            code == "client-rejected"
-            and bool(self.model.revoked)
+            bool(self.model.revoked)
             and re.search(r"certificate (signed by unknown authority|serial \w+ revoked)", text) is not None
             and not any(f" at {node.address} " in text for node in self.here.nodes)
         )
