@@ -18,6 +18,7 @@ from functools import partial
 
 from ...desired.etcd import settings
 from ...desired.host.spec import HostSpec
+from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
 from ...engine.confirmation import confirm_and_execute
 from ...engine.rollout import apply
@@ -38,6 +39,7 @@ from ...engine.session.consent import Consent
 from ...engine.session.laptop_clock import refuse_wrong_clock
 from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed, Refused
+from ...observed.diagnosis.data_loss import readdressed_nodes
 from ...observed.state import ClusterState, HostState
 from ...pki import rotation
 from ...pki.generation import Generation, State
@@ -156,7 +158,7 @@ def plan(desired: DesiredState, state: ClusterState) -> Plan:
         name: _at_own_release(desired, host).spec(desired.cluster.node(name), host, formed=True)
         for name, host in state.hosts.items()
     }
-    _refuse_edited_flags(desired.cluster.paths, specs.values(), state)
+    _refuse_edited_flags(desired.cluster, specs.values(), state)
     writes = [
         step for name, spec in specs.items() for step in files(spec, state.hosts[name], ["the new CAs"])
     ]
@@ -201,18 +203,21 @@ def _at_own_release(desired: DesiredState, host: HostState) -> DesiredState:
     return replace(desired, cluster=settings.at_release(cluster, version))
 
 
-def _refuse_edited_flags(paths: Layout, specs: Iterable[HostSpec], state: ClusterState) -> None:
+def _refuse_edited_flags(cluster: ClusterSpec, specs: Iterable[HostSpec], state: ClusterState) -> None:
     """Refuse addresses, TLS or settings that were never deployed: the checks for such a change need a quorum.
 
-    After an interrupted deploy no inventory fits all members, so it must fit only half of them.
+    After an interrupted deploy no inventory fits all members, so it must fit only half of them. No deploy changes an
+    address, so those must all fit.
     """
     differences = {
-        spec.node: _other_flags(paths, spec, unit.text)
+        spec.node: _other_flags(cluster.paths, spec, unit.text)
         for spec in specs
         if (unit := state.hosts[spec.node].paths.get(Layout.UNIT)) and unit.text
     }
     reasons = {name: difference for name, difference in differences.items() if difference}
-    if 2 * len(reasons) > len(differences):
+    most_differ = 2 * len(reasons) > len(differences)
+    one_has_moved = any(name in reasons for name in readdressed_nodes(cluster, state))
+    if most_differ or one_has_moved:
         raise Refused.unchanged(
             "the members must keep their addresses and settings while the CA is replaced",
             "make the inventory agree with these units, and run the task again. Afterwards you can make that change",

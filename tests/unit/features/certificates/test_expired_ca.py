@@ -171,6 +171,27 @@ def test_an_edit_of_a_flag_is_refused_before_any_change(make_deployment, edit, s
     assert (deployment.stored_certificates.state_when_read, deployment.world.done) == (store_before, [])
 
 
+@pytest.mark.parametrize("stopped", [False, True], ids=["running", "stopped"])
+@pytest.mark.parametrize("key", ["address", "advertise"])
+def test_another_address_of_one_node_is_refused_before_any_change(make_deployment, key, stopped):
+    """The other members know it by its old address, and the new certificate would not have that one."""
+    deployment = expired_deployment(make_deployment)
+    if stopped:
+        deployment.world.stop_all()
+    store_before = deployment.stored_certificates.state_when_read
+    deployed = deployment.cluster
+    *others, last = deployed.nodes
+    deployment.cluster = replace(deployed, nodes=(*others, replace(last, **{key: "10.0.0.9"})))
+    with pytest.raises(Refused, match="must keep their addresses and settings") as caught:
+        deployment.rotate(confirm="demo")
+    assert "has --advertise-client-urls=https://10.0.0.3:2379" in caught.value.hosts["n3"]
+    assert (deployment.stored_certificates.state_when_read, deployment.world.done) == (store_before, [])
+
+    deployment.cluster = deployed
+    deployment.rotate(confirm="demo")
+    deployment.assert_converged()
+
+
 @pytest.fixture
 def aged(make_deployment):
     """A cluster that works. Its CAs expire in 100 days."""
