@@ -13,6 +13,7 @@ from itertools import product
 from pathlib import Path
 from typing import Any
 
+from etcdctl_remote.engine.session.progress import LAPTOP
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab, each
 from etcdctl_remote.plan.journal_entries import journal_path
@@ -164,7 +165,7 @@ def _run_under_fault(lab: Lab, task: Task, fault: Fault, point: int | None) -> t
 def _await_step(lab: Lab, step: str | int, process: drive.Started, earlier_lines: int) -> str | None:
     """Wait until a step with this title begins, or the step with this index is done.
 
-    Return its host, or None if the task ends first.
+    Return its node. Return None if it ran on this computer, or if the task ends first.
     """
     end = time.monotonic() + 120
     while process.poll() is None and time.monotonic() < end:
@@ -174,7 +175,8 @@ def _await_step(lab: Lab, step: str | int, process: drive.Started, earlier_lines
         else:
             matching = [entry for entry in entries if entry["event"] == "step" and step in entry["step"]]
         if matching:
-            return str(matching[0]["host"])
+            host = str(matching[0]["host"])
+            return None if host == LAPTOP else host
         time.sleep(0.01)
     return None
 
