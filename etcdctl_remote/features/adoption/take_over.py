@@ -15,6 +15,7 @@ Dangers, and what is done about them:
 
 from collections.abc import Callable, Iterator
 from dataclasses import replace
+from typing import NoReturn
 
 from ...desired.host.spec import FileSpec, HostSpec
 from ...desired.layout import Layout
@@ -29,7 +30,7 @@ from ...engine.rollout.restart_member import order
 from ...engine.rollout.trials.new_settings import refuse_unstartable
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
-from ...errors import Failed, Problem
+from ...errors import Failed, Interrupted, Problem
 from ...observed.host.unit_state import UnitConfig
 from ...observed.state import ClusterState, Data, HostState
 from ...pki.generation import Generation
@@ -300,9 +301,24 @@ def _take_member(session: ConfirmedSession, desired: DesiredState, state: Cluste
         state = observe_adoption(session, desired)
         if name not in state.hosts or not taken_over(state.hosts[name]) or state.hosts[name].health.ok:
             raise
-        session.take_back(Plan(f"give {name} back", (give_back_stage(name, old_unit(host), state),)))
+        _give_back(session, name, give_back_stage(name, old_unit(host), state), problem)
+
+
+def _give_back(session: ConfirmedSession, name: str, stage: Stage, problem: Problem) -> NoReturn:
+    """Restart a member from its old unit after `problem`, and end the run with both results."""
+    hint = f"see `logs --node {name}`. Fix the cause and run `adopt` again, or run `adopt --undo`"
+    try:
+        session.take_back(Plan(f"give {name} back", (stage,)))
+    except Interrupted:
+        raise
+    except Problem as second:
         raise Failed(
-            f"{name} did not come back from our unit, so it runs from its old unit again: {problem.message}",
-            f"see `logs --node {name}`. Fix the cause and run `adopt` again, or run `adopt --undo`",
-            problem.hosts,
+            f"{name} did not come back from our unit: {problem.message}; giving it back failed too: {second.what}",
+            hint,
+            problem.hosts | second.hosts,
         ) from problem
+    raise Failed(
+        f"{name} did not come back from our unit, so it runs from its old unit again: {problem.message}",
+        hint,
+        problem.hosts,
+    ) from problem

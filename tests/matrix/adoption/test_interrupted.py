@@ -11,7 +11,7 @@ import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
-from tests.cluster import adopting, drive
+from tests.cluster import adopting, drive, short_deadlines
 from tests.cluster.installers import INSTALLERS, installed_cluster
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 
@@ -109,6 +109,23 @@ def test_a_member_that_does_not_come_back_is_given_back(lab3, tmp_path):
         assert "runs from its old unit again" in done.err, done
         assert adopting.managers(lab3, installer) == ["theirs"] * 3
 
+        adopting.edit(lab3, service=None)
+        drive.must(lab3, "adopt", "-y")
+        assert adopting.managers(lab3, installer) == ["ours"] * 3
+
+
+def test_both_failures_are_told_if_the_old_unit_does_not_start_either(lab3, tmp_path):
+    installer = INSTALLERS["kubespray"]
+    settings = installer.config
+    with installed_cluster(lab3, installer, tmp_path):
+        adopting.write_inventory(lab3)
+        adopting.edit(lab3, service={"ExecStartPre": f"+/bin/sh -c 'mv {settings} {settings}.away; false'"})
+        done = drive.run(lab3, "adopt", "-y", program=short_deadlines.PROGRAM)
+        assert done.code == exit_codes.FAILED, done
+        drive.assert_line(done, "did not come back from our unit: ", "; giving it back failed too: ")
+
+        for node in lab3.nodes:
+            execute(node, '[ -e "$1" ] || mv "$1.away" "$1"', settings)
         adopting.edit(lab3, service=None)
         drive.must(lab3, "adopt", "-y")
         assert adopting.managers(lab3, installer) == ["ours"] * 3
