@@ -140,9 +140,8 @@ def test_the_record_stops_growing(job):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", released.since("0.7.0"))
-def test_a_record_of_a_released_version_still_protects(job, tmp_path, version):
-    source = released.unpack_sources(version, tmp_path / "source")
+def test_a_record_of_a_released_version_still_protects(job, tmp_path):
+    source = released.unpack_sources("0.7.0", tmp_path / "source")  # the last with such records
     last = OLDER | APP | {"settings": {"snapshot-count": 2, "max-wals": 7}}
     deploy_as_released(source, job, **last)
     assert '"earlier"' not in job.node_file("n1").read_text()

@@ -101,9 +101,8 @@ def test_a_command_that_no_task_records_is_not_advised(folder, forged):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", released.since("0.7.0"))
-def test_a_record_of_a_released_version_counts_as_ended(tmp_path, version):
-    source = released.unpack_sources(version, tmp_path / "source")
+def test_a_record_of_a_released_version_counts_as_ended(tmp_path):
+    source = released.unpack_sources("0.7.0", tmp_path / "source")  # the last with such records
     folder = OperatorFolder(tmp_path / "a")
     deploy_as_released(source, folder)
     assert '"work"' not in folder.node_file("n1").read_text()
