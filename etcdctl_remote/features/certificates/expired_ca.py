@@ -11,7 +11,7 @@ The units are written anew, and the inventory may have edits that `deploy` has r
 its release, edited flags are refused, and a running member's new unit gets a trial start.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
@@ -40,6 +40,7 @@ from ...engine.session.laptop_clock import refuse_wrong_clock
 from ...engine.session.session import ConfirmedSession, Session
 from ...errors import Failed, Refused
 from ...observed.diagnosis.data_loss import readdressed_nodes
+from ...observed.member.ports import LOOPBACK, outdated_binds
 from ...observed.state import ClusterState, HostState
 from ...pki import rotation
 from ...pki.generation import Generation, State
@@ -66,6 +67,9 @@ KEY_LOST = "node certificates have expired, and the key of their CA is not on th
 FIND_THE_KEY = (
     "if there is a copy of the certificate store, run `certs.restore --from FILE`. If another tool created the CA, "
     "run `adopt --import CERT,KEY`. Then `rotate-certs` renews the certificates, and no application needs new files"
+)
+AFTER_A_MOVE = (
+    "A host that has lost its old address is left out. Afterwards enter the new one, and run `readdress`"
 )
 NEW_FILES = "until it has the new ca.crt and a new certificate (`certs.issue --name NAME --out FOLDER`)"
 
@@ -216,13 +220,23 @@ def _refuse_edited_flags(cluster: ClusterSpec, specs: Iterable[HostSpec], state:
     }
     reasons = {name: difference for name, difference in differences.items() if difference}
     most_differ = 2 * len(reasons) > len(differences)
-    one_has_moved = any(name in reasons for name in readdressed_nodes(cluster, state))
-    if most_differ or one_has_moved:
+    moved = reasons.keys() & _edited_addresses(cluster, state)
+    if most_differ or moved:
+        afterwards = AFTER_A_MOVE if moved else "Afterwards you can make that change"
         raise Refused.unchanged(
             "the members must keep their addresses and settings while the CA is replaced",
-            "make the inventory agree with these units, and run the task again. Afterwards you can make that change",
+            f"make the inventory agree with these units, and run the task again. {afterwards}",
             reasons,
         )
+
+
+def _edited_addresses(cluster: ClusterSpec, state: ClusterState) -> Iterator[str]:
+    """Name the members with another peer URL, or another address to bind. One that the host has reported is no edit."""
+    yield from readdressed_nodes(cluster, state)
+    for name, bound in outdated_binds(cluster, state).items():
+        node = cluster.node(name)
+        if bound not in LOOPBACK and not (node.interface or node.dns_name):
+            yield name
 
 
 def _other_flags(paths: Layout, spec: HostSpec, unit: str) -> str:

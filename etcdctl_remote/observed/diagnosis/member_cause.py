@@ -14,7 +14,7 @@ from ...values.fix import by_hand, run, see, steps, when
 from ...values.quantities import size
 from ..host.disk import full
 from ..host.unit_state import YOUNG
-from ..member.ports import outdated_binds
+from ..member.ports import LOOPBACK, outdated_binds
 from ..state import ClusterState, HostState
 from . import data_loss
 from .log_patterns import Topic
@@ -45,7 +45,7 @@ def find_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Finding 
     if cause := current_obstacle(host):
         return cause
     bound_address = outdated_binds(cluster, state).get(name)
-    outdated = bound_address not in (None, "127.0.0.1", "::1") and allows(cluster, "readdress")
+    outdated = bound_address not in (None, *LOOPBACK) and allows(cluster, "readdress")
     # Only the bound address is new. A new peer URL gets its own advice.
     if outdated and name not in data_loss.readdressed_nodes(cluster, state):
         problem = f"it still binds {bound_address}, not its new address {cluster.node(name).bind_address}"

@@ -9,6 +9,8 @@ from ...values import untrusted
 from ..state import ClusterState, Data, HostState
 
 _PORT = re.compile(r":([0-9]{1,5})$")
+LOOPBACK = ("127.0.0.1", "::1")
+"""`outdated_binds` also reports one of these for a member that listens on all addresses, and is asked there."""
 _LISTEN_PEER_URLS = "listen-peer-urls"
 _ADVERTISE_PEER_URLS = "initial-advertise-peer-urls"
 

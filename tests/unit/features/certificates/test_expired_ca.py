@@ -180,8 +180,7 @@ def test_another_address_of_one_node_is_refused_before_any_change(make_deploymen
         deployment.world.stop_all()
     store_before = deployment.stored_certificates.state_when_read
     deployed = deployment.cluster
-    *others, last = deployed.nodes
-    deployment.cluster = replace(deployed, nodes=(*others, replace(last, **{key: "10.0.0.9"})))
+    deployment.cluster = with_last_node(deployed, **{key: "10.0.0.9"})
     with pytest.raises(Refused, match="must keep their addresses and settings") as caught:
         deployment.rotate(confirm="demo")
     assert "has --advertise-client-urls=https://10.0.0.3:2379" in caught.value.hosts["n3"]
@@ -190,6 +189,31 @@ def test_another_address_of_one_node_is_refused_before_any_change(make_deploymen
     deployment.cluster = deployed
     deployment.rotate(confirm="demo")
     deployment.assert_converged()
+
+
+def with_last_node(cluster, **keys):
+    *others, last = cluster.nodes
+    return replace(cluster, nodes=(*others, replace(last, **keys)))
+
+
+def test_another_address_behind_the_same_peer_url_is_refused(make_deployment):
+    """A stopped member gets no trial start, which would show that it cannot bind that address."""
+    deployment = expired_deployment(make_deployment)
+    deployment.world.stop_all()
+    deployment.cluster = with_last_node(deployment.cluster, address="10.0.0.9", advertise="10.0.0.3")
+    with pytest.raises(Refused, match="must keep their addresses and settings") as caught:
+        deployment.rotate(confirm="demo")
+    assert "--listen-peer-urls=https://10.0.0.3:2380" in caught.value.hosts["n3"]
+    assert caught.value.hint.endswith("run `readdress`")
+    assert deployment.world.done == []
+
+
+def test_a_new_address_that_the_host_has_reported_is_not_refused(make_deployment):
+    deployment = expired_deployment(make_deployment)
+    deployment.world.stop_all()
+    reported = {"address": "10.0.0.9", "advertise": "10.0.0.3", "interface": "eth0"}
+    deployment.cluster = with_last_node(deployment.cluster, **reported)
+    assert deployment.rotate(dry_run=True).stages[-1].hosts == ("n1", "n2", "n3")
 
 
 @pytest.fixture
