@@ -12,7 +12,7 @@ from dataclasses import replace
 from ...desired.etcd import advisories, advisory_table
 from ...desired.inventory.model import Version
 from ...engine.session.session import ConfirmedSession
-from ...errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable
+from ...errors import Failed, Locked, Problem, Refused, Unreachable
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
 from .release_change import RERUN, ReleaseChange, require_newest_etcdctl
@@ -61,7 +61,7 @@ def write_snapshots(session: ConfirmedSession, checkpoint: Plan) -> None:
     """
     try:
         session.execute(checkpoint)
-    except Interrupted, Locked:
+    except Locked:
         raise
     except Problem as problem:
         try:

@@ -28,7 +28,7 @@ from ...engine.rollout.trials.peer_links import refuse_partitioned
 from ...engine.rollout.verify import paths_to_observe
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
-from ...errors import Failed, Interrupted, Problem, Refused
+from ...errors import Failed, Problem, Refused
 from ...observed.diagnosis.mixed_versions import downgrade_target
 from ...observed.host.unit_state import UnitState
 from ...observed.state import ClusterState, HostState
@@ -178,8 +178,6 @@ def _start_old(
     session.ui.tell(f"{node} did not come back with etcd {new}; rolling it back to {old}")
     try:
         session.take_back(limit_risks(plan(change, way_back, state), change.accepted_risks))
-    except Interrupted:
-        raise
     except Problem as rollback_problem:
         later = _observe(session, change, way_back)
         if isinstance(rollback_problem, Refused) and _serves(later, node, old):
@@ -243,8 +241,6 @@ def _start_new(session: ConfirmedSession, change: ReleaseChange, way_back: Fallb
         new_spec = change.spec(way_back.new, state, way_back.node)
         forward = Fallback(new=way_back.old, old=way_back.new, spec=new_spec)  # a rollback of the rollback
         session.take_back(plan(change, forward, state))
-    except Interrupted:
-        raise
     except Problem:
         return False
     return True

@@ -10,7 +10,7 @@ from ...engine.rollout.rolling import plan_rolling
 from ...engine.rollout.stability import look_again
 from ...engine.rollout.verify import refuse_stalled, verify_converged
 from ...engine.session.session import ConfirmedSession, Session
-from ...errors import Failed, Interrupted, Locked, Problem, Refused, TimedOut, Unreachable, UsageError
+from ...errors import Failed, Locked, Problem, Refused, TimedOut, Unreachable, UsageError
 from ...observed.diagnosis.mixed_versions import downgrade_target
 from ...observed.state import ClusterState
 from ...plan import conditions
@@ -50,8 +50,6 @@ def restart_members(session: ConfirmedSession, change: ReleaseChange, version: V
         way_back = fallback(change, version, state, _restarted_node(plan))  # its present files
         try:
             session.execute(plan, state)
-        except Interrupted:
-            raise
         except Problem as problem:
             put_back(session, change, way_back, problem)
         previous = plan
@@ -107,7 +105,7 @@ def add_versions_to_errors(session: Session, cluster: ClusterSpec, before: Clust
     """Add each member's current version to an error, unless nothing has changed since `before`."""
     try:
         yield
-    except Locked, Interrupted:
+    except Locked:
         raise
     except Problem as problem:
         try:
