@@ -30,7 +30,7 @@ from ...engine.rollout.restart_member import order
 from ...engine.rollout.trials.new_settings import refuse_unstartable
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session, require_addresses
-from ...errors import Failed, Interrupted, Problem
+from ...errors import Failed, Problem
 from ...observed.host.unit_state import UnitConfig
 from ...observed.state import ClusterState, Data, HostState
 from ...pki.generation import Generation
@@ -309,12 +309,10 @@ def _give_back(session: ConfirmedSession, name: str, stage: Stage, problem: Prob
     hint = f"see `logs --node {name}`. Fix the cause and run `adopt` again, or run `adopt --undo`"
     try:
         session.take_back(Plan(f"give {name} back", (stage,)))
-    except Interrupted:
-        raise
     except Problem as second:
         raise Failed(
-            f"{name} did not come back from our unit: {problem.message}; giving it back failed too: {second.what}",
-            hint,
+            f"{name} did not come back from our unit: {problem.message}; the way back did not finish: {second.what}",
+            f"`status` shows whether {name} serves; {hint}",
             problem.hosts | second.hosts,
         ) from problem
     raise Failed(

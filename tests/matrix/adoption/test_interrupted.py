@@ -122,7 +122,7 @@ def test_both_failures_are_told_if_the_old_unit_does_not_start_either(lab3, tmp_
         adopting.edit(lab3, service={"ExecStartPre": f"+/bin/sh -c 'mv {settings} {settings}.away; false'"})
         done = drive.run(lab3, "adopt", "-y", program=short_deadlines.PROGRAM)
         assert done.code == exit_codes.FAILED, done
-        drive.assert_line(done, "did not come back from our unit: ", "; giving it back failed too: ")
+        drive.assert_line(done, "did not come back from our unit: ", "; the way back did not finish: ")
 
         for node in lab3.nodes:
             execute(node, '[ -e "$1" ] || mv "$1.away" "$1"', settings)
