@@ -34,6 +34,7 @@ LIVES = {
     "restart-during-replacement": "attached-percona,3.5.37 killed-replacement:a:4 restart",
     "after-a-failed-installation": "deployed,3.5.37,replaced restore undo",
     "salvage-after-a-restore": "attached-percona,3.5.37,alone restore damaged-databases",
+    "empty-start-after-a-restore": "attached-percona,3.5.37,alone restore:b backup started-empty",
 }
 # For each life: our release that had the fault, the name of the check that fails there, and a part of its message.
 FOUND_IN_RELEASES = {

@@ -7,6 +7,8 @@ written, and `last_id` is the cluster ID that the hosts last had.
 
 from dataclasses import replace
 
+import pytest
+
 from etcdctl_remote.observed.data.copies import AFTER_LOSS, CopyKind, rank
 from etcdctl_remote.observed.diagnosis.best_copy import advise_rebuild
 from tests.unit.observed.data_copies import NEW_ID, OLD_ID, backup, member, timer_backup
@@ -63,6 +65,18 @@ def test_a_host_that_has_missed_a_restore_does_not_hide_the_backups_since():
         ranking = rank([member("n3", revision=50, hour=last_written), since], last_id)
         assert ranking.best is None
         assert "`restore --from since`" in str(advise_rebuild(ranking))
+
+
+@pytest.mark.parametrize(
+    "members",
+    [[member("n1", revision=1, hour=3, history_label=AFTER_LOSS)], []],
+    ids=["started empty", "blank"],
+)
+def test_the_old_id_on_hosts_without_their_data_does_not_hide_the_backups_since_a_restore(members):
+    """An empty start gives the first ID again, and an outdated inventory has it too."""
+    backups = [backup("before", revision=3, hour=1), backup("since", revision=900, hour=2, cluster_id=NEW_ID)]
+    advice = str(advise_rebuild(rank([*members, *backups], last_id=OLD_ID)))
+    assert advice.index("`restore --from since`") < advice.index("`restore --from before`")
 
 
 def test_an_accepted_drop_of_the_revision_begins_a_new_history():
