@@ -3,6 +3,8 @@
 import http.client
 import os
 import random
+import signal
+import subprocess
 import threading
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
@@ -137,8 +139,22 @@ def many_watches(lab, node):
     return _running(node, "sh", "-c", f"({watches}) | /usr/local/bin/etcdctl.sh watch -i")
 
 
+@contextmanager
+def _running_beside(node, script):
+    """Run a script with a node's files and address, but not among its processes: it is no neighbour of that etcd."""
+    target = str(node.handle().attrs["State"]["Pid"])
+    enter = ("nsenter", "--target", target, "--mount", "--net", "--root", "--wd")
+    bounded = ("nice", "-n", "19", "timeout", "120")
+    process = subprocess.Popen([*bounded, *enter, "/bin/sh", "-c", script], process_group=0)
+    try:
+        yield
+    finally:
+        os.killpg(process.pid, signal.SIGKILL)
+        process.wait()
+
+
 def lister(lab, node):
-    """The node on which the client of `large_lists` runs."""
+    """The node whose address the client of `large_lists` has."""
     return next(other for other in lab.nodes if other != node)
 
 
@@ -148,7 +164,7 @@ def large_lists(lab, node):
         f"/usr/local/bin/etcdctl.sh --endpoints https://{node.address}:2379 get --prefix {PREFIX} -w protobuf"
     )
     loops = f"for n in 1 2 3 4; do while :; do {once} >/dev/null; sleep 0.3; done & done; wait"
-    return _running(lister(lab, node), "-p", "Nice=19", "sh", "-c", loops)
+    return _running_beside(lister(lab, node), loops)
 
 
 @contextmanager
