@@ -144,8 +144,7 @@ def _running_beside(node, script):
     """Run a script with a node's files and address, but not among its processes: it is no neighbour of that etcd."""
     target = str(node.handle().attrs["State"]["Pid"])
     enter = ("nsenter", "--target", target, "--mount", "--net", "--root", "--wd")
-    bounded = ("nice", "-n", "19", "timeout", "120")
-    process = subprocess.Popen([*bounded, *enter, "/bin/sh", "-c", script], process_group=0)
+    process = subprocess.Popen(["timeout", "120", *enter, "/bin/sh", "-c", script], process_group=0)
     try:
         yield
     finally:
