@@ -91,10 +91,6 @@ class CopyHistory:
         return self.copies[0].cluster_id
 
     @property
-    def is_after_loss(self) -> bool:
-        return self.copies[0].history_label == AFTER_LOSS
-
-    @property
     def usable_members(self) -> tuple[DataCopy, ...]:
         """The members' copies, the best first."""
         return members_by_log(copy for copy in self.copies if copy.usable)
@@ -144,20 +140,28 @@ def members_by_log(copies: Iterable[DataCopy]) -> tuple[DataCopy, ...]:
 def _current_ids(histories: Sequence[CopyHistory], last_id: int) -> set[int]:
     """Return the cluster IDs that no restore is known to have ended.
 
-    A host that has missed a restore keeps the old ID, and a member that starts empty gets it again. So the ID of a backup
-    counts too if that is newer than the members' data or, where they have lost it, than all copies with their ID. The ID
-    of a moved-aside folder does not: the undo of a restore may have moved that folder aside on purpose.
+    A host that has missed a restore keeps the old ID. So the ID of a backup that is newer than the members' data counts
+    too. The ID of a moved-aside folder does not: the undo of a restore may have moved that folder aside on purpose.
     """
-    known_ids = {last_id, *(history.cluster_id for history in histories if history.usable_members)}
-    known = [
-        history for history in histories if history.cluster_id in known_ids and not history.is_after_loss
-    ]
-    with_members = [history for history in known if history.usable_members]
-    last_written = max(map(_last_written, with_members or known), default=inf)
+    with_members = [history for history in histories if history.usable_members]
+    members_last_written = max(map(_last_written, with_members), default=inf)
     backups = (
         copy for history in histories for copy in history.copies if copy.kind is not CopyKind.MOVED_ASIDE
     )
-    return known_ids | {copy.cluster_id for copy in backups if written_at(copy) > last_written}
+    later_ids = (copy.cluster_id for copy in backups if written_at(copy) > members_last_written)
+    ids = {last_id, *(history.cluster_id for history in with_members), *later_ids}
+    return ids | _id_of_latest([copy for history in histories for copy in history.copies], ids)
+
+
+def _id_of_latest(copies: Sequence[DataCopy], ids: set[int]) -> set[int]:
+    """Return the ID of the `latest` backup, if the copies with these IDs are all older, or began after a loss.
+
+    After a restore, a member that starts empty gets the first ID again, and an outdated inventory still has it.
+    """
+    rivals = [copy for copy in copies if copy.cluster_id in ids]
+    dates = [written_at(copy) for copy in rivals if copy.history_label != AFTER_LOSS]
+    latest = (copy for copy in copies if copy.is_latest and written_at(copy) > max(dates, default=0))
+    return {copy.cluster_id for copy in latest} if rivals else set()
 
 
 def is_provably_newer(copy: DataCopy, other: DataCopy) -> bool:
