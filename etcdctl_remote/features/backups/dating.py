@@ -1,12 +1,14 @@
 """Date a backup, also if the clock of this computer is wrong."""
 
+import time
+from collections.abc import Iterable
 from datetime import UTC, datetime, timedelta
 from statistics import median
 
 from ...engine.session.session import Session
 from ...observed.state import ClusterState
 from ...values.quantities import age
-from .stored.manifest import CLOCK_TOLERANCE
+from .stored.manifest import CLOCK_TOLERANCE, Manifest
 
 
 def time_of_backup(session: Session, state: ClusterState) -> datetime:
@@ -15,6 +17,13 @@ def time_of_backup(session: Session, state: ClusterState) -> datetime:
     if offset:
         session.ui.tell(_clock_warning(offset))
     return datetime.now(UTC) - max(offset, timedelta(0))
+
+
+def await_free_name(earlier: Iterable[Manifest]) -> None:
+    """Wait for the next second if a backup was taken in this one, because backups are named by the second."""
+    now = datetime.now(UTC)
+    if any(backup.taken_at == now.replace(microsecond=0) for backup in earlier):
+        time.sleep(1 - now.microsecond / 1e6)
 
 
 def _local_clock_offset(state: ClusterState, local_time: datetime) -> timedelta:

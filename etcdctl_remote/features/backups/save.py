@@ -45,7 +45,7 @@ from ...values.fix import NO_FIX, run, see
 from ...values.secret import Secret
 from .baselines import baseline_of, newest_backups, read_baselines, revision_fall
 from .damaged_members import SalvageRequest
-from .dating import time_of_backup
+from .dating import await_free_name, time_of_backup
 from .drill import DrillSite, drill_and_compare
 from .fall_report import fall_finding
 from .history import choose_history
@@ -89,6 +89,7 @@ def backup(
     # Read these first: a backup that another run takes after our observation has a higher revision, and looks like a fall.
     earlier_backups = newest_backups(cluster, stores)
     baselines = read_baselines(cluster, earlier_backups)
+    await_free_name(earlier_backups)
     history = choose_history(cluster, session.records, observe_stable(session), request.node)
     state = history.state
     optional_stages = (state.has_quorum, request.drill)  # the comparison, and the test restore

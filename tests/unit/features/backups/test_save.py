@@ -208,6 +208,14 @@ def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SaveBackup:
     return run
 
 
+def test_backups_in_quick_succession_get_different_names(save, tmp_path):
+    """Without a wait, two of these three would share a second."""
+    store = Folder(tmp_path / "backups")
+    backups = [save(store) for _ in range(3)]
+    assert [saved.problems for saved in backups] == [()] * 3
+    assert len({saved.manifest.name for saved in backups}) == 3
+
+
 @pytest.mark.parametrize(
     ("reported", "recorded"),
     [
