@@ -22,6 +22,7 @@ from .salvage.findings import Examination, add_backup
 from .stored import listing
 from .stored.listing import read_backwards
 from .stored.manifest import SUFFIX, Manifest, NoManifest
+from .stored.marks import BackupMark
 from .stored.on_nodes import read_node_schedule
 from .stored.provenance import read_provenance
 
@@ -32,7 +33,7 @@ MAX_BASES_TRIED = 3
 
 
 def list_backups(session: Session, state: ClusterState, recent: int = RECENT_BACKUPS) -> list[DataCopy]:
-    return [*map(copy_of_backup, _stored_backups(session, recent)), *_timer_copies(session, state, recent)]
+    return [*_stored_backups(session, recent), *_timer_copies(session, state, recent)]
 
 
 def name_of_latest(cluster: ClusterSpec) -> str:
@@ -91,20 +92,25 @@ def store_of_one_backup(session: Session, timer: TimerFolder, node: str, name: s
     return replace(timer, files=files)
 
 
-def _stored_backups(session: Session, recent: int) -> list[Manifest]:
+def _stored_backups(session: Session, recent: int) -> list[DataCopy]:
     """Read the recent backups of all locations, the newest first. If two have a backup, the first location wins."""
     cluster = session.cluster
     provenance = read_provenance(cluster)
     backups: dict[str, Manifest] = {}
+    files: set[str] = set()
     for place in cluster.backup.to:
         try:
             store = open_backup_store(place, cluster.source, session.ui.password)
             for manifest in islice(read_backwards(store, cluster.name, provenance), recent):
                 backups.setdefault(manifest.name, manifest)
+            files.update(store.sizes())
         except Problem as problem:
             session.ui.tell(f"a location may have newer backups, but cannot be read: {problem.what}")
     not_in_future = (manifest for manifest in backups.values() if not manifest.ahead(datetime.now(UTC)))
-    return sorted(not_in_future, key=lambda manifest: manifest.taken_at, reverse=True)
+    return [
+        replace(copy_of_backup(manifest), is_undone=BackupMark.UNDONE.file_of(manifest.name) in files)
+        for manifest in sorted(not_in_future, key=lambda manifest: manifest.taken_at, reverse=True)
+    ]
 
 
 def copy_of_backup(manifest: Manifest) -> DataCopy:

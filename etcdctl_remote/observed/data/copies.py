@@ -70,6 +70,8 @@ class DataCopy:
     """The nodes that had a backup's data when it was taken; empty if unknown."""
     is_latest: bool = False
     """Whether it is the backup that `--from latest` takes."""
+    is_undone: bool = False
+    """Whether it is a backup from between a restore and its undo."""
 
     @property
     def is_member(self) -> bool:
@@ -150,18 +152,21 @@ def _current_ids(histories: Sequence[CopyHistory], last_id: int) -> set[int]:
     )
     later_ids = (copy.cluster_id for copy in backups if written_at(copy) > members_last_written)
     ids = {last_id, *(history.cluster_id for history in with_members), *later_ids}
-    return ids | _id_of_latest([copy for history in histories for copy in history.copies], ids)
+    return ids | _id_of_last_backup([copy for history in histories for copy in history.copies], ids)
 
 
-def _id_of_latest(copies: Sequence[DataCopy], ids: set[int]) -> set[int]:
-    """Return the ID of the `latest` backup, if the copies with these IDs are all older, or began after a loss.
+def _id_of_last_backup(copies: Sequence[DataCopy], ids: set[int]) -> set[int]:
+    """Return the ID of the last backup that was not undone, if the copies with these IDs are older, or began after a loss.
 
     After a restore, a member that starts empty gets the first ID again, and an outdated inventory still has it.
     """
-    rivals = [copy for copy in copies if copy.cluster_id in ids]
-    dates = [written_at(copy) for copy in rivals if copy.history_label != AFTER_LOSS]
-    latest = (copy for copy in copies if copy.is_latest and written_at(copy) > max(dates, default=0))
-    return {copy.cluster_id for copy in latest} if rivals else set()
+    if not any(copy.cluster_id in ids for copy in copies):  # then every history is a candidate
+        return set()
+    before_loss = [copy for copy in copies if copy.history_label != AFTER_LOSS and not copy.is_undone]
+    rivals = [copy for copy in before_loss if copy.cluster_id in ids]
+    backups = [copy for copy in before_loss if copy.kind is CopyKind.BACKUP and copy.usable]
+    last = max((*rivals, *backups), key=written_at, default=None)
+    return {last.cluster_id} if last else set()
 
 
 def is_provably_newer(copy: DataCopy, other: DataCopy) -> bool:

@@ -258,6 +258,16 @@ def test_status_names_the_backup_that_latest_would_refuse(operator, mark):
     assert operator.advised_command() == f"restore --from {backup}"
 
 
+def test_the_ranking_learns_which_backups_were_undone(operator):
+    kept = operator.back_up(writes=3)
+    undone = operator.back_up(writes=6)
+    (store,) = open_backup_stores(operator.session().cluster, None)
+    store_mark(store, undone, BackupMark.UNDONE)
+    operator.apply_fates(EMPTIED, EMPTIED, EMPTIED)
+    backups = [copy for copy in operator.status().copies.copies if copy.kind is CopyKind.BACKUP]
+    assert {copy.name: copy.is_undone for copy in backups} == {kept: False, undone: True}
+
+
 def test_a_later_backup_of_a_stale_member_does_not_outrank_a_backup_with_newer_data(operator):
     operator.back_up(writes=6)
     # This backup has the later date of 7 writes, but its content has only 4.

@@ -74,21 +74,20 @@ def test_a_host_that_has_missed_a_restore_does_not_hide_the_backups_since():
 )
 def test_the_old_id_on_hosts_without_their_data_does_not_hide_the_backups_since_a_restore(members):
     """An empty start gives the first ID again, and an outdated inventory has it too."""
-    since = backup("since", revision=900, hour=2, cluster_id=NEW_ID, is_latest=True)
+    since = backup("since", revision=900, hour=2, cluster_id=NEW_ID)
     advice = str(advise_rebuild(rank([*members, backup("before", revision=3, hour=1), since], OLD_ID)))
     assert advice.index("`restore --from since`") < advice.index("`restore --from before`")
 
 
 @pytest.mark.parametrize("hour", [1, 3], ids=["stopped", "serving"])
-def test_the_latest_backup_is_advised_if_only_an_empty_member_has_the_old_id(hour):
+def test_the_last_backup_is_advised_if_only_an_empty_member_has_the_old_id(hour):
     empty = member("n1", revision=1, hour=hour, history_label=AFTER_LOSS)
-    since = backup("since", revision=900, hour=2, cluster_id=NEW_ID, is_latest=True)
+    since = backup("since", revision=900, hour=2, cluster_id=NEW_ID)
     assert "`restore --from since`" in str(advise_rebuild(rank([empty, since], OLD_ID)))
 
 
 def test_a_later_backup_of_an_undone_restore_is_no_choice():
-    """`latest` does not take such a backup."""
-    undone = backup("undone", revision=3, hour=2, cluster_id=NEW_ID)
+    undone = backup("undone", revision=3, hour=2, cluster_id=NEW_ID, is_undone=True)
     assert rank([backup("kept", revision=900, hour=1), undone], OLD_ID).best.name == "kept"
 
 
