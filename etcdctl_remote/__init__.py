@@ -14,4 +14,4 @@ if sys.hexversion < 0x030F0000:
         "  → install it again with Python 3.15, as README.md shows"
     )
 
-__version__ = "0.8.0"
+__version__ = "0.9.0"

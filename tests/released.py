@@ -18,6 +18,7 @@ COMMITS = {
     "0.5.0": "2e40f9e",
     "0.6.0": "f1cff14",
     "0.7.0": "9f6b3a3",
+    "0.8.0": "d067ccf",
 }
 """The commit of each released version, oldest first."""
 FIRST_ON_OUR_PYTHON = "0.7.0"
