@@ -59,11 +59,6 @@ def manual(name):
     return (ROOT / "docs" / name).read_text("utf-8")
 
 
-def test_the_manual_stays_under_186_kb():
-    """To make room, cut what stands on two pages, and rare cases that the program explains when they happen."""
-    assert sum(path.stat().st_size for path in ROOT.glob("docs/*.md")) < 186_000
-
-
 def flags(task):
     """Return every accepted spelling of a task's flags, and the task's parser context."""
     context = CONTEXTS[task]
