@@ -68,12 +68,16 @@ class Due:
     """Names of nodes; None means all."""
     force: bool = False
     """Renew every selected leaf, whether it is due or not."""
+    like_for_like: bool = False
+    """Renew only the leaves that exist, each with the names and the key type that it has, whatever the inventory says."""
 
 
 EXPIRED = Due()
 """The default of every task: renew only expired leaves."""
 DUE = Due(within=None)
 """What `rotate-certs` renews without flags: also the leaves in the last third of their life."""
+UPKEEP = Due(within=None, like_for_like=True)
+"""What `maintain` renews. Its inventory may be older or newer than the cluster."""
 
 
 class State(enum.StrEnum):
