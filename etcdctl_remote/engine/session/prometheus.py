@@ -4,11 +4,12 @@ The format: https://prometheus.io/docs/instrumenting/exposition_formats/
 """
 
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
 
 from ...errors import UsageError
-from ...local import durable, presence
+from ...local import durable, output_files, presence
 
 PREFIX = "etcdctl_remote"
 MODE = 0o644  # readable by everyone, because the collector runs as another user
@@ -18,26 +19,37 @@ Sample = tuple[str, Mapping[str, str], float]
 
 
 def require_writable(path: Path) -> None:
-    """Refuse a file that cannot be written, before any work is done."""
+    """Refuse a file that cannot be written, or that has anything but our metrics."""
     if presence.surely(presence.is_dir, path):
         raise _unwritable(path, "it is a directory")
     if not presence.is_dir(path.parent):
         raise _unwritable(path, f"there is no directory {path.parent}")
     if not os.access(path.parent, os.W_OK | os.X_OK):
         raise _unwritable(path, f"{path.parent} is not writable")
+    with _explain_errors(path):
+        if not output_files.may_replace(path, f"# HELP {PREFIX}_"):
+            raise _unwritable(path, "it exists, and is not a file of this program's metrics")
 
 
 def write(path: Path, text: str) -> None:
     """Replace the file atomically, so a collector sees either the old or the new one."""
+    require_writable(path)
+    with _explain_errors(path), durable.atomic(path, MODE, lasting=False) as file:
+        file.write(text.encode())
+
+
+@contextmanager
+def _explain_errors(path: Path) -> Iterator[None]:
     try:
-        with durable.atomic(path, MODE, lasting=False) as file:
-            file.write(text.encode())
+        yield
     except OSError as error:
         raise _unwritable(path, error.strerror or str(error)) from error
 
 
 def _unwritable(path: Path, why: str) -> UsageError:
-    return UsageError(f"--metrics {path}: {why}", "give a .prom file in a directory that you can write to")
+    return UsageError(
+        f"--metrics {path}: {why}", "give a new .prom file in a directory that you can write to"
+    )
 
 
 def render(helps: Mapping[str, str], cluster: str, samples: Iterable[Sample]) -> str:

@@ -1,13 +1,14 @@
 """Write the files for Prometheus and Grafana into a folder on this computer."""
 
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
 from ...desired.client_config import TlsFiles, metrics_url
 from ...desired.inventory.model import ClusterSpec, url
 from ...errors import Refused, UsageError
-from ...local import presence
-from .files import CONFIG, files, header
+from ...local import output_files, presence
+from .files import CONFIG, files
 
 CERTIFICATE = TlsFiles("ca.crt", "prometheus.crt", "prometheus.key")
 """The files that `certs.issue --kind prometheus` writes. Prometheus looks for them beside its configuration."""
@@ -31,13 +32,9 @@ def write(cluster: ClusterSpec, folder: Path) -> MonitoringFiles:
     }
     texts = files(cluster, endpoints, CERTIFICATE)  # by file name
     try:
-        present = [name for name in texts if presence.exists(folder / name)]
-        own_header = header(cluster).encode()  # how our configuration for this cluster begins
-        for_this_cluster = CONFIG in present and (folder / CONFIG).read_bytes().startswith(own_header)
-        if present and not for_this_cluster:
+        if other := next(_files_of_others(folder, texts), None):
             raise Refused.unchanged(
-                f"{folder / present[0]} was not written for {cluster.name}",
-                "choose a folder of its own for --out",
+                f"{other} was not written for {cluster.name}", "choose a folder of its own for --out"
             )
         folder.mkdir(parents=True, exist_ok=True)
         for name, text in texts.items():
@@ -49,3 +46,13 @@ def write(cluster: ClusterSpec, folder: Path) -> MonitoringFiles:
     https = any(metrics_url(cluster, endpoint).startswith("https:") for endpoint in endpoints.values())
     lacks_certificate = https and not presence.exists(folder / CERTIFICATE.key)
     return MonitoringFiles(folder, tuple(texts), lacks_certificate)
+
+
+def _files_of_others(folder: Path, texts: Mapping[str, str]) -> Iterator[Path]:
+    """Name the files that must not be replaced. Only `CONFIG` names its cluster, so the others count as ours beside it."""
+    has_config = presence.exists(folder / CONFIG)
+    for name, text in texts.items():
+        path = folder / name
+        first_line, _, _ = text.partition("\n")
+        if presence.exists(path) and not (has_config and output_files.may_replace(path, first_line)):
+            yield path

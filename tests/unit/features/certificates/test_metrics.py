@@ -104,7 +104,7 @@ def test_labels_are_escaped() -> None:
 
 def test_metrics_file_is_replaced_atomically(tmp_path: Path) -> None:
     file = tmp_path / "etcd.prom"
-    file.write_text("old")
+    file.write_text("# HELP etcdctl_remote_old\n")
     prometheus.require_writable(file)
     metrics.write(file, make_report())
     assert file.read_text("utf-8") == metrics.exposition(make_report())
@@ -120,7 +120,7 @@ def test_unwritable_metrics_file_is_a_usage_error(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="there is no directory"):
         prometheus.require_writable(Path("/dev/null/x.prom"))
     (tmp_path / "x.prom").mkdir()
-    with pytest.raises(UsageError, match=r"--metrics .*x\.prom: Is a directory"):
+    with pytest.raises(UsageError, match=r"--metrics .*x\.prom: it is a directory"):
         metrics.write(tmp_path / "x.prom", make_report())
     assert [path.name for path in tmp_path.iterdir()] == ["x.prom"]
 
