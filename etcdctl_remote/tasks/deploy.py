@@ -220,7 +220,7 @@ def restart(
 
 @command
 @helps(
-    delete_data="permanently delete the data directories (default: move them aside)",
+    delete_data="permanently delete the data, its older copies and the timer's backups (default: move the data aside)",
     undo="bring the destroyed cluster back, from the data that was moved aside",
     date="with --undo: which destroy, as in the names of that data (default: the last)",
 )

@@ -32,6 +32,7 @@ class Circumstance(StrEnum):
     APISERVER = "apiserver"
     BREAKS_OBJECTS = "breaks-objects"
     BRINGS_BACK = "brings-back"
+    DELETES_BACKUPS = "deletes-backups"
     DELETES_DEPENDENTS = "deletes-dependents"
     DELETES_DISK = "deletes-disk"
     EXISTING_USER = "existing-user"

@@ -143,6 +143,7 @@ class SiteHost(NamedHost):
             "clients/observe": self._client_files,
             "patroni/patroni": lambda: "patroni 4.1.3",
             "backups/list": self._schedule,
+            "deploy/old_copies": self._old_copies,
             "etcdctl/hash": lambda *_: '[{"HashKV": {"header": {"revision": 1}, "hash": 1}}]',
             **dict.fromkeys(SCRIPTS_WITHOUT_OUTPUT, lambda *_: ""),
         }
@@ -219,6 +220,15 @@ class SiteHost(NamedHost):
             schedule=self._text(script),
             timer="active\nenabled" if has_timer(self.machine) else "inactive",
             backups=f"backup.json {manifest}" if manifest else "",
+        )
+
+    def _old_copies(self, folder, cluster, data, *log) -> str:
+        paths = sorted(self.machine.paths)
+        return _sections(
+            backups="\n".join(path for path in paths if path.startswith(f"{folder}/")),
+            aside="\n".join(
+                f"{path}\t{self._text(path)}" for path in paths if path.startswith((f"{data}.", f"{data}/"))
+            ),
         )
 
 

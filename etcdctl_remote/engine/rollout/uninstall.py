@@ -1,6 +1,7 @@
 """Remove from a host what `deploy` has installed: for `destroy`, and for a member that is removed. Pure."""
 
 from collections.abc import Collection, Iterator
+from dataclasses import replace
 
 from ...desired.etcd import logs
 from ...desired.host import schedule
@@ -45,7 +46,9 @@ def uninstall_steps(
 
     With `for_undo`, the host keeps its record of the last change: an undo needs it to refuse an operator's outdated folder.
     """
-    steps: list[Step] = [*unschedule_steps(cluster, host)]
+    steps: list[Step] = [
+        replace(step, keeps_backups=not delete_data) for step in unschedule_steps(cluster, host)
+    ]
     for path, data in data_paths(cluster, host):
         if data in OUR_DATA and delete_data:
             steps.append(_delete_step(cluster, host, path))

@@ -1,8 +1,8 @@
 """Take a cluster down for good: stop it and remove what deploy installed.
 
 Data directories are moved aside with a date, so that `undo_destroy` can bring them back; only `delete_data`
-deletes them. The CAs on this computer stay. The cluster token is replaced, so that a leftover member
-can never join the next cluster.
+deletes them, and the hosts' older copies with them. The CAs on this computer stay. The cluster token is replaced, so that
+a leftover member can never join the next cluster.
 """
 
 from collections.abc import Iterator, Mapping
@@ -26,10 +26,12 @@ from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.step import Plan, Stage
 from ...values.dangers import Circumstance, Danger, Purpose
+from . import old_copies
+from .old_copies import OldCopies
 from .past_destroys import half_moved
 from .unlisted_members import refuse_unlisted, unlisted_members, with_unlisted
 
-NOT_ETCD = {Data.OTHER: "files that are not etcd's; any `moved-aside.*` there is kept too"}
+NOT_ETCD = {Data.OTHER: "files that are not etcd's"}
 DATA_DELETED = "data directories are DELETED"
 UNLISTED_MEMBER_WARNING = (
     "it KEEPS ALL DATA and its private keys, and may still run. "
@@ -48,7 +50,9 @@ def destroy(session: Session, consent: Consent, *, delete_data: bool, outdated: 
     def plan_for(state: ClusterState) -> Plan:
         now = f"{datetime.now(UTC):%Y%m%dT%H%M%S}"
         dates = dict.fromkeys(state.hosts, now) | half_moved(session, state)  # or an earlier run's date
-        return plan(cluster, state, dates, token=generation.token, delete_data=delete_data)
+        ours = [name for name, host in state.hosts.items() if may_change(cluster, host, generation.token)]
+        copies = old_copies.read_old_copies(session, ours) if delete_data else {}
+        return plan(cluster, state, dates, token=generation.token, delete_data=delete_data, copies=copies)
 
     state = session.observe(installed_paths(cluster))
     refuse_other_store(cluster, generation, state)
@@ -91,11 +95,17 @@ def _only_record_note(cluster: ClusterSpec, generation: Generation) -> str:
 
 
 def plan(
-    cluster: ClusterSpec, state: ClusterState, dates: Mapping[str, str], *, token: str, delete_data: bool
+    cluster: ClusterSpec,
+    state: ClusterState,
+    dates: Mapping[str, str],
+    *,
+    token: str,
+    delete_data: bool,
+    copies: Mapping[str, OldCopies] = frozendict(),
 ) -> Plan:
     """Stop all members first. Then remove the data, and last the files that say which cluster a host belongs to.
 
-    `dates` has, by node, the date under which its data is moved aside.
+    `dates` has, by node, the date under which its data is moved aside. `copies` are deleted with the data.
     """
     refuse_unreachable(state)
     our_hosts = {name: host for name, host in sorted(state.hosts.items()) if may_change(cluster, host, token)}
@@ -112,10 +122,15 @@ def plan(
         for name, host in our_hosts.items()
         for step in uninstall_steps(cluster, host, dates[name], delete_data, for_undo=not delete_data)
     )
+    deletions = tuple(
+        step for name, on_host in copies.items() for step in old_copies.deletion_steps(cluster, name, on_host)
+    )
     running = [name for name, host in our_hosts.items() if not host.unit.idle]
+    all_stopped = conditions.none_runs(tuple(our_hosts))
     stages = (
         *stop_all_stages(cluster, running, state),
-        Stage("Remove what was installed", removals, gate=conditions.none_runs(tuple(our_hosts))),
+        Stage("Delete the older copies of the data", deletions, gate=all_stopped),
+        Stage("Remove what was installed", removals, gate=all_stopped),
     )
     note = (
         DATA_DELETED
@@ -126,14 +141,16 @@ def plan(
     notes = (
         note,
         *(line for host in our_hosts.values() for line in _kept_directories(cluster, host)),
+        *old_copies.kept_notes(copies),
         *kept_log_files(cluster, our_hosts),
     )
     destruction = Plan(
         f"destroy {cluster.name}",
         tuple(stage for stage in stages if stage.steps),
-        notes if running or removals else (),
+        notes if running or deletions or removals else (),
     )
-    return destruction if delete_data else destruction.with_dangers(_undo_dangers(cluster, state))
+    dangers = old_copies.deletion_dangers(copies) if delete_data else _undo_dangers(cluster, state)
+    return destruction.with_dangers(dangers)
 
 
 def _refuse_changed_paths(cluster: ClusterSpec, our_hosts: Mapping[str, HostState]) -> None:

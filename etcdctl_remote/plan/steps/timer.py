@@ -15,11 +15,14 @@ class ForgetTimer:
     host: str
     files: tuple[str, ...]
     folder: str
+    keeps_backups: bool = True
+    """For the title: false if an earlier step has deleted them."""
 
     disturbs = None  # ends only the backup timer's service
 
     def __str__(self) -> str:
-        return f"stop and remove {TIMER}; the backups in {self.folder} are kept"
+        kept = f"; the backups in {self.folder} are kept" if self.keeps_backups else ""
+        return f"stop and remove {TIMER}{kept}"
 
     def run(self, host: Host, progress: Progress) -> None:
         values = (TIMER, SERVICE, self.folder, *self.files)

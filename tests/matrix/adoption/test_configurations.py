@@ -134,7 +134,7 @@ def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_pat
         assert precious_values() == {"newer"}
         drive.assert_converged(lab)
 
-        run("destroy", "--delete-data")
+        run("destroy", "--delete-data", "--allow", "deletes-backups")
         run("deploy")
         assert precious_values() == {""}  # a new, empty cluster
         run("remove-node", "--name", "n3")

@@ -86,7 +86,7 @@ def test_a_link_on_one_host_is_accepted_by_every_task(lab: Lab) -> None:
     execute(n2, f"test -s {DATA}/{aside}/member/snap/db")
     drive.deploy(lab)
     assert_healthy(lab, n2, value="")  # the new cluster has no such key
-    run_confirmed(lab, "destroy", "--delete-data")
+    run_confirmed(lab, "destroy", "--delete-data", "--allow", "deletes-backups")
     assert execute(n2, f"ls -A {DATA}/") == ""
 
 

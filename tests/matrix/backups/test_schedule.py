@@ -256,7 +256,7 @@ def test_the_inventory_s_timer_comes_with_the_first_deploy_and_comes_back(lab_fa
     drive.must(lab, *destroy, "--undo")
     assert installed() == (43200, 14)
 
-    drive.must(lab, *destroy, "--delete-data")
+    drive.must(lab, *destroy, "--delete-data", "--allow", "deletes-backups")
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
     assert installed() == (43200, 14)
 

@@ -154,6 +154,11 @@ def test_destroy_removes_what_deploy_installed_and_keeps_the_data(lab3: Lab) -> 
     kept_folders = each(lab3.nodes, lambda node: execute(node, "ls -d /var/lib/etcd.*"))
     assert all(len(folders.split()) == 1 for folders in kept_folders)
 
-    # `--delete-data` deletes only the new cluster's data.
-    drive.must(lab3, "destroy", "-y", "--confirm", lab3.name, "--delete-data", "-o", "json")
-    assert each(lab3.nodes, lambda node: execute(node, "ls -d /var/lib/etcd*")) == kept_folders
+    # `--delete-data` also deletes the former cluster's data and the timer's backups, once that is allowed.
+    drive.must(lab3, "backup.schedule", "-y")
+    deletion = ("destroy", "--confirm", lab3.name, "--delete-data")
+    assert drive.run(lab3, *deletion).code == exit_codes.REFUSED
+    assert drive.get(lab3.nodes[1], "a") == "b"
+    drive.must(lab3, *deletion, "--allow", "deletes-backups", "-o", "json")
+    for node in lab3.nodes:
+        assert execute(node, "find /var/lib /var/backups -maxdepth 1 -name 'etcd*'") == ""

@@ -221,7 +221,7 @@ def test_data_that_was_restored_by_hand_stays_where_it_is(lab_factory: drive.Fac
     before = execute(node, list_files)
     (backup,) = lab.inventory.parent.rglob("*Z.db")
     restore = f"restore --from {backup.name}"
-    destroy = "destroy --delete-data"
+    destroy = "destroy --delete-data --allow deletes-backups"
     for words in (restore, "restore --undo", destroy, restore, "destroy", "deploy -y"):
         drive.must(lab, *words.split(), "--confirm", lab.name)
         assert execute(node, list_files) == before, words

@@ -67,7 +67,7 @@ destroys, foreign-backup, healthy-voter, inventory-outdated, loses-writes, not-r
 store-outdated
 """
 CIRCUMSTANCES = """
-apiserver, breaks-objects, brings-back, deletes-dependents, deletes-disk, existing-user,
+apiserver, breaks-objects, brings-back, deletes-backups, deletes-dependents, deletes-disk, existing-user,
 gives-up-writes, known-bugs, lets-in, locks-out, maybe-zombie, no-backup, no-tls, not-compared,
 other-manager, plain-clients, repeats-restore, reverts-access, revisions-go-back, serves-alone, stale-leader, starts-empty,
 unknown-encryption-key, unknown-serial, unverified-backup, v2-keys
