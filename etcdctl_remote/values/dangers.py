@@ -54,6 +54,7 @@ class Circumstance(StrEnum):
     STARTS_EMPTY = "starts-empty"
     UNKNOWN_ENCRYPTION_KEY = "unknown-encryption-key"
     UNKNOWN_SERIAL = "unknown-serial"
+    UNREAD_BACKUPS = "unread-backups"
     UNVERIFIED_BACKUP = "unverified-backup"
     V2_KEYS = "v2-keys"
 

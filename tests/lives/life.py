@@ -27,6 +27,8 @@ _LEFT_OUT_CLIENTS = "this folder lacks the current certificates or inventory"
 """What `start` says, with exit code 1, if it cannot end a restore from an outdated folder."""
 _OBJECTION = "Otherwise, to confirm"
 """In a refusal that first advises a safe way, and then names the flags that overrule it."""
+_TIMERS_RIVAL = re.compile(r"^error: (n\d+:\S+ .*has writes|there may be a newer backup)", re.M)
+"""The objection that a host has, or may have, a newer backup than `latest`. The model knows only the stored ones."""
 NO_LAST_LINES = {
     "overview": "it has one row for a cluster",
     **dict.fromkeys(
@@ -171,7 +173,8 @@ class Life:
             self.model.in_use = None
         done = drive.run(self.here, *words, *(["-y"] if asks else []), program=program or self.program)
         self.log(f"$ {line}    # {done.seconds:.1f} s\n{done}")
-        if _OBJECTION not in done.err and (agreeing := with_printed_flags(line, done)) != line:
+        may_overrule = _OBJECTION not in done.err or _TIMERS_RIVAL.search(done.err)
+        if may_overrule and (agreeing := with_printed_flags(line, done)) != line:
             return self.attempt(agreeing, program)
         if _needs_newer_store(done) and self._catch_up():
             return self.attempt(line, program)

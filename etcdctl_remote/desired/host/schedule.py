@@ -22,7 +22,7 @@ MIN_INTERVAL = timedelta(minutes=5)
 LOSS_DAYS = 30
 """For how long the last backup from before a loss of data is kept, on the hosts and in every backup location."""
 LOSS_MIN_KEYS = 20
-"""With at least this many keys, losing over half counts as a loss of data. With fewer, leases could explain it."""
+"""With at least this many keys, losing over half counts as a loss of data. With fewer, only losing all does."""
 
 _PROCESS_OPTIONS = (
     "IOSchedulingClass IOSchedulingPriority LimitNOFILE Nice OOMScoreAdjust Restart RestartSec TimeoutStartSec "

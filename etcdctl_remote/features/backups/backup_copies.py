@@ -1,6 +1,6 @@
 """List and fetch the backups that a recovery may use: in the inventory's locations, and from the hosts' own timers."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 from itertools import islice
@@ -11,7 +11,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
 from ...errors import Problem
-from ...observed.data.copies import AFTER_LOSS, CopyKind, DataCopy
+from ...observed.data.copies import AFTER_LOSS, ENDED, CopyKind, DataCopy
 from ...observed.state import ClusterState
 from .copies import find_latest
 from .fetch import FetchedBackup, Fetcher, usable_stores
@@ -107,10 +107,20 @@ def _stored_backups(session: Session, recent: int) -> list[DataCopy]:
         except Problem as problem:
             session.ui.tell(f"a location may have newer backups, but cannot be read: {problem.what}")
     not_in_future = (manifest for manifest in backups.values() if not manifest.ahead(datetime.now(UTC)))
-    return [
-        replace(copy_of_backup(manifest), is_undone=BackupMark.UNDONE.file_of(manifest.name) in files)
-        for manifest in sorted(not_in_future, key=lambda manifest: manifest.taken_at, reverse=True)
-    ]
+    newest_first = sorted(not_in_future, key=lambda manifest: manifest.taken_at, reverse=True)
+    return list(_with_marks([copy_of_backup(manifest) for manifest in newest_first], files))
+
+
+def _with_marks(copies: Sequence[DataCopy], files: Collection[str]) -> Iterator[DataCopy]:
+    """Apply the marks among `files`. A backup that a restore has passed over competes only if no other one is left."""
+    passed_over = {copy.name for copy in copies if BackupMark.PASSED_OVER.file_of(copy.name) in files}
+    has_other = any(copy.usable and copy.name not in passed_over for copy in copies)
+    for copy in copies:
+        if copy.name in passed_over:
+            label = ENDED if has_other else copy.history_label
+            yield replace(copy, history_label=label, condition=f"{copy.condition}, passed over by a restore")
+        else:
+            yield replace(copy, is_undone=BackupMark.UNDONE.file_of(copy.name) in files)
 
 
 def copy_of_backup(manifest: Manifest) -> DataCopy:
@@ -138,6 +148,12 @@ def copy_of_backup(manifest: Manifest) -> DataCopy:
     )
 
 
+def copy_of_timer(node: str, manifest: Manifest) -> DataCopy:
+    copy = copy_of_backup(manifest)
+    condition = "taken by the timer" if copy.usable else copy.condition
+    return replace(copy, name=f"{node}:{manifest.name}", kind=CopyKind.TIMER, condition=condition)
+
+
 def _lacks_only_quorum(manifest: Manifest) -> bool:
     """Whether a backup passed its drill, and is doubted only because it was taken without a quorum."""
     agreement = manifest.agreement
@@ -153,7 +169,5 @@ def _timer_copies(session: Session, state: ClusterState, recent: int) -> Iterato
         session.ui.tell(f"{name} may have newer backups, but they cannot be listed: {problem.what}")
     for name, report in reports.items():
         for manifest in report.backups[-recent:]:
-            copy = copy_of_backup(manifest)
-            condition = "taken by the timer" if copy.usable else copy.condition
             if manifest.cluster == cluster.name:
-                yield replace(copy, name=f"{name}:{manifest.name}", kind=CopyKind.TIMER, condition=condition)
+                yield copy_of_timer(name, manifest)

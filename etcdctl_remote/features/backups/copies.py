@@ -7,20 +7,20 @@ proven, an unproven one never replaces it. The operator is told so, and how to u
 
 import shlex
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cached_property
 
 from ...desired.inventory.backup_locations import copy_command, is_address
 from ...errors import Failed, Problem, Refused, UsageError, message_without_host
 from ...local.installed import page
-from .latest_doubts import WHOLE_RESTORE, BackupUse, refuse_doubtful
+from .latest_doubts import WHOLE_RESTORE, BackupUse, Guess, refuse_doubtful
 from .locations.cloud import Bucket
 from .locations.store import BackupStore
 from .locations.versioned_buckets import hidden_backup, hidden_backups
 from .stored.listing import manifest_files, read_best_manifest, read_listing
 from .stored.manifest import Manifest, NoManifest
-from .stored.marks import BackupMark, find_marks
+from .stored.marks import BackupMark, find_marks, replaced
 from .stored.order import newest_first
 from .stored.provenance import Provenance
 
@@ -62,6 +62,9 @@ class Copies:
     """The stores that did not respond, and why."""
     notes: tuple[str, ...] = ()
     """Notes on the copies, and the possibly newer backups, that were skipped, each with the reason."""
+    guess: Guess = field(default_factory=Guess)
+    empty: tuple[str, ...] = ()
+    """The stores that have no backup of the cluster at all. Only the search for `latest` fills these two fields."""
 
 
 def find_named(stores: Sequence[BackupStore], name: str, provenance: Provenance) -> Copies:
@@ -121,6 +124,8 @@ class Catalog:
     proven_names: set[str] = field(default_factory=set)
     silent: dict[str, Problem] = field(default_factory=dict)
     """The stores that did not respond."""
+    empty: list[str] = field(default_factory=list)
+    """The stores that have no backup of the cluster."""
     without_manifest: dict[str, str] = field(default_factory=dict)
     """Files that may be backups, and why a store has no usable manifest of them."""
     marks: dict[str, set[BackupMark]] = field(default_factory=dict)
@@ -211,6 +216,8 @@ def _read_catalog(
         except Problem as problem:
             catalog.silent[store.url] = problem
             continue
+        if not listing.manifest_files:
+            catalog.empty.append(store.url)
         catalog.without_manifest |= listing.unknown
         for backup in listing.manifests:
             catalog.add(backup, proven=backup.name not in listing.doubts)
@@ -262,7 +269,17 @@ def find_latest(
             "run `backup.list`, and check what else writes to that backup location",
         )
     notes = (*_skipped_notes(catalog, newest), *copies.notes)
-    return replace(copies, silent={**catalog.silent, **copies.silent}, notes=notes)
+    silent = {**catalog.silent, **copies.silent}
+    return Copies(copies.best_first, silent, notes, _guess(catalog, newest), tuple(catalog.empty))
+
+
+def _guess(catalog: Catalog, newest: str) -> Guess:
+    newer = catalog.newer_not_counting(newest)
+    candidates = sorted(newer.keys() - replaced(catalog.marks))
+    skipped = [catalog.manifests[name] for name in candidates if name in catalog.manifests]
+    unread_files = [name for name in candidates if name not in catalog.manifests][-MAX_SHOWN:]
+    unread_stores = {url: message_without_host(url, problem) for url, problem in catalog.silent.items()}
+    return Guess(catalog.use, skipped, unread_stores | {name: newer[name] for name in unread_files})
 
 
 def _skipped_notes(catalog: Catalog, newest: str) -> Iterator[str]:

@@ -25,8 +25,9 @@ from ...pki.copies import Certificates
 from ...pki.keyring import decrypt
 from ...plan.steps import snapshot
 from ...values.untrusted import URL, line
-from .copies import Copy, find_latest, find_named
-from .latest_doubts import WHOLE_RESTORE, BackupUse
+from .copies import Copies, Copy, find_latest, find_named
+from .known import is_elsewhere
+from .latest_doubts import WHOLE_RESTORE, BackupUse, Guess
 from .locations.folder import Folder
 from .locations.open import Ask, open_backup_file, open_backup_store, open_backup_stores
 from .locations.store import BackupStore, Check, Sent, at_most
@@ -69,6 +70,8 @@ class FetchedBackup:
     """The minor version of etcd that its members had agreed on; 0 if unknown."""
     replayed: str = ""
     """For a snapshot made from a member's files, a SHA-256 of its content: the file's bytes may differ in each run."""
+    guess: Guess = field(default_factory=Guess)
+    """What speaks against it as the `latest`; nothing if it was named."""
 
     @property
     def content(self) -> Content | None:
@@ -153,8 +156,15 @@ class Fetcher:
                     other_pki = find_certificates(self._all_stores(), self.cluster.name)
                 skipped = _skipped_notes(copy.name, failures)
                 notes = (*copies.notes, *skipped, *_objection_notes(copy.manifest))
-                return replace(backup, other_certificates=other_pki, notes=notes, foreign=self.foreign)
+                backup = replace(backup, other_certificates=other_pki, guess=self._guess(copies))
+                return replace(backup, notes=notes, foreign=self.foreign)
         raise _no_usable_copy(copies.best_first[0].name, {**failures, **copies.silent})
+
+    def _guess(self, copies: Copies) -> Guess:
+        """Count an empty location as unread, because a bare mount point looks the same. A new folder's own is empty too."""
+        why = "it has no backup at all, so its disk may not be mounted"
+        empty = {url: why for url in copies.empty if is_elsewhere(self.cluster, url)}
+        return replace(copies.guess, unread={**copies.guess.unread, **empty})
 
     def _fetch_copy(self, copy: Copy, *, with_pki: bool) -> FetchedBackup:
         """Fetch and check one copy; a Problem if it is bad. The certificates come first, because they are small."""

@@ -1,21 +1,22 @@
 """Refuse to restore `latest` if the newest backup is probably not the one that the operator means. Pure.
 
 Cron saves a mistake as readily as good data. So the operator must name a backup if the newest one lacks most keys of an
-earlier one, or has data that was undone. All evidence is in the backup locations, so every folder decides alike.
+earlier one, has data that was undone, or was passed over by a restore. All evidence is in the backup locations, so every
+folder decides alike.
 """
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 
 from ...errors import Refused
 from ...values.codes import Coded
 from ...values.quantities import pluralize
 from .stored.losses import describe_fewer_keys, recent_losses
 from .stored.manifest import Manifest
-from .stored.marks import BackupMark, Marks, marked, since_acceptance
+from .stored.marks import BackupMark, Marks, marked, replaced, since_acceptance
 
 MAX_CHOICES = 3
-"""How many backups from before a loss are named."""
+"""How many other backups of one kind are named as choices."""
 
 
 @dataclass(frozen=True)
@@ -36,28 +37,42 @@ class BackupUse:
 WHOLE_RESTORE = BackupUse()
 
 
+@dataclass(frozen=True)
+class Guess:
+    """What the locations had against the backup that was taken as the `latest`. A restore makes dangers of it."""
+
+    use: BackupUse = WHOLE_RESTORE
+    skipped: Sequence[Manifest] = ()
+    """The newer backups that do not count."""
+    unread: Mapping[str, str] = field(default_factory=dict)
+    """The locations and files that may hold a newer backup, and why that is unknown."""
+
+
 def refuse_doubtful(newest_first: Sequence[Manifest], marks: Marks, use: BackupUse) -> None:
     """Refuse the first of these backups, if there is a doubt. The others are all that were taken before it."""
     newest = newest_first[0]
-    kept_history = _kept_history(newest_first, marks)
+    history = kept_history(newest_first, marks)
     if newest.name in marked(marks, BackupMark.UNDONE):
-        raise _undone(newest, kept_history, marks, use)
+        raise _undone(newest, history, marks, use)
+    if newest.name in marked(marks, BackupMark.PASSED_OVER):
+        raise _passed_over(newest, history, use)
     if newest.name in marked(marks, BackupMark.RESTORE_UNDONE):
         raise _undone(newest, [], marks, use)
-    if fuller := _before_losses(newest, kept_history, marks):
+    if fuller := _before_losses(newest, history, marks):
         raise _fewer_keys(newest, fuller, use)
 
 
 def describe_lost_keys(newest_first: Sequence[Manifest], marks: Marks) -> str:
     """Say that the newest backup still lacks most keys from before a recent loss; empty if it does not."""
-    history = _kept_history(newest_first, marks)
+    history = kept_history(newest_first, marks)
     fuller = _before_losses(history[0], history, marks) if history else []
     return describe_fewer_keys(fuller[0], history[0]) if fuller else ""
 
 
-def _kept_history(newest_first: Sequence[Manifest], marks: Marks) -> list[Manifest]:
-    undone = marked(marks, BackupMark.UNDONE)
-    return [backup for backup in newest_first if not (backup.is_side or backup.name in undone)]
+def kept_history(newest_first: Sequence[Manifest], marks: Marks) -> list[Manifest]:
+    """Leave out the backups whose data the operator has given up."""
+    given_up = replaced(marks)
+    return [backup for backup in newest_first if not (backup.is_side or backup.name in given_up)]
 
 
 def _before_losses(backup: Manifest, history: Sequence[Manifest], marks: Marks) -> list[Manifest]:
@@ -66,9 +81,9 @@ def _before_losses(backup: Manifest, history: Sequence[Manifest], marks: Marks) 
     return [loss.before for loss in losses if describe_fewer_keys(loss.before, backup)][:MAX_CHOICES]
 
 
-def _undone(newest: Manifest, kept_history: Sequence[Manifest], marks: Marks, use: BackupUse) -> Refused:
-    before_restore = [backup for backup in kept_history if backup.counts][:1]
-    fuller = [full for last in before_restore for full in _before_losses(last, kept_history, marks)]
+def _undone(newest: Manifest, history: Sequence[Manifest], marks: Marks, use: BackupUse) -> Refused:
+    before_restore = [backup for backup in history if backup.counts][:1]
+    fuller = [full for last in before_restore for full in _before_losses(last, history, marks)]
     message = f"the newest backup, {newest.name}, has data that an undo has replaced"
     ways = (
         *(f"for the last backup from before, run {use.command(backup.name)}" for backup in before_restore),
@@ -77,6 +92,17 @@ def _undone(newest: Manifest, kept_history: Sequence[Manifest], marks: Marks, us
         "to make the cluster's present data the latest, run `backup`",
     )
     return _refusal(Coded("backup-undone", message), ways, (*before_restore, *fuller, newest))
+
+
+def _passed_over(newest: Manifest, history: Sequence[Manifest], use: BackupUse) -> Refused:
+    earlier = [backup for backup in history if backup.counts][:1]
+    message = f"a restore has passed over the newest backup, {newest.name}, and has taken other data"
+    ways = (
+        *(f"for the last backup that was not passed over, run {use.command(each.name)}" for each in earlier),
+        f"for the newest backup anyway, run {use.command(newest.name)}",
+        "to make the cluster's present data the latest, run `backup`",
+    )
+    return _refusal(Coded("backup-passed-over", message), ways, (*earlier, newest))
 
 
 def _fewer_keys(newest: Manifest, fuller: Sequence[Manifest], use: BackupUse) -> Refused:

@@ -11,14 +11,14 @@ from ...engine.session import prometheus
 from ...engine.session.prometheus import Sample
 from ...errors import Problem
 from ...remote.fleet import Fleet
-from .latest_doubts import describe_lost_keys
+from .latest_doubts import describe_lost_keys, kept_history
 from .locations.store import BackupStore
 from .locations.versioned_buckets import HiddenBackup, hidden_backups, keeps_deleted
 from .stored.damaged_files import without_damaged
 from .stored.listing import Listing, read_listing
 from .stored.losses import describe_fewer_keys, recent_losses
 from .stored.manifest import Manifest
-from .stored.marks import find_marks, since_acceptance
+from .stored.marks import IN_DOUBT, BackupMark, find_marks, marks_of, since_acceptance
 from .stored.provenance import Provenance, read_provenance
 from .stored.retention import Decision, decide_retention
 
@@ -68,6 +68,12 @@ class StoreListing:
         return max(counting, key=_timestamp, default=None)
 
     @property
+    def doubt_mark(self) -> BackupMark | None:
+        """The mark that keeps the newest drilled backup from being the `latest`, if it has one."""
+        marks = marks_of(self.listing, self.newest_drilled.name) if self.newest_drilled else ()
+        return next((mark for mark in marks if mark in IN_DOUBT), None)
+
+    @property
     def sound(self) -> list[Manifest]:
         """The backups of known age that have failed no drill, and whose data is not in doubt; the newest first."""
         return [backup for backup in self._dated_and_trusted() if not (backup.failed or backup.objection)]
@@ -85,10 +91,10 @@ class StoreListing:
 
     def fewer_keys(self, now: datetime) -> dict[str, str]:
         """Describe the recent backups that have less than half the keys of the one before, unless that was accepted."""
+        marks = find_marks(self.listing)
+        history = kept_history(list(self._dated_and_trusted()), marks)
         descriptions = {}
-        for loss in recent_losses(
-            list(since_acceptance(self._dated_and_trusted(), find_marks(self.listing))), now
-        ):
+        for loss in recent_losses(list(since_acceptance(history, marks)), now):
             if description := describe_fewer_keys(loss.before, loss.after):
                 descriptions[loss.after.name] = description
         return descriptions

@@ -52,6 +52,7 @@ from .history import choose_history
 from .known import is_elsewhere
 from .locations import store as backups
 from .locations.open import open_backup_stores
+from .marking import is_replaced
 from .newer_advice import describe_newer
 from .newer_data import accept_serving_data, detect_newer_members, follow_acceptance
 from .newer_records import NewerMembers, newer_records, undecided_nodes
@@ -119,8 +120,7 @@ def backup(
         session.ui.tell("the cluster's present data is accepted")
     if not has_store(cluster):  # an attached cluster
         mention_kubernetes(session, state)
-    is_compared = earlier_backups and not request.accept
-    lost_keys = describe_fewer_keys(earlier_backups[-1], saved.manifest) if is_compared else ""
+    lost_keys = "" if request.accept else _describe_lost_keys(stores, earlier_backups, saved.manifest)
     _record_stored(session, saved, lost_keys)
     fewer_keys = [advise_lost_keys(lost_keys)] if lost_keys else []
     return replace(
@@ -128,6 +128,14 @@ def backup(
         problems=(*_disagreement(manifest, history.doubt), *problems, *pki_problems, *saved.problems),
         warnings=(*fewer_keys, *v2_keys(cluster, state)),
     )
+
+
+def _describe_lost_keys(
+    stores: Sequence[backups.BackupStore], earlier: Sequence[Manifest], manifest: Manifest
+) -> str:
+    """Say that a backup lacks most keys of the one before, unless a restore or an undo has replaced those on purpose."""
+    description = describe_fewer_keys(earlier[-1], manifest) if earlier else ""
+    return "" if description and is_replaced(stores, earlier[-1].name) else description
 
 
 def _record_stored(session: Session, saved: SavedBackup, lost_keys: str) -> None:

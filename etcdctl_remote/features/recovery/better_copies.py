@@ -11,6 +11,7 @@ from ...engine.session.session import Session
 from ...errors import Refused
 from ...observed.data.copies import (
     AFTER_LOSS,
+    ENDED,
     CopyKind,
     CopyRanking,
     DataCopy,
@@ -31,12 +32,13 @@ from ..backups.newer_advice import DataChoice
 from ..backups.newer_data import detect_newer_members
 from ..backups.stored.losses import is_loss_of_keys
 from ..backups.surviving_logs import read_logs
+from .rivals import rivals_of_latest
 
 
 def better_copies(session: Session, state: ClusterState, backup: FetchedBackup, *, named: bool) -> Plan:
     """Compare all copies with the backup. A backup without a manifest is not compared, because its history is unknown.
 
-    After a loss of data, `latest` stands for the best copy. So a better one is a danger then, unless the backup is `named`.
+    Unless the backup is `named`, a later one is a danger. After a loss of data, so is a member that has later writes.
     """
     if backup.manifest is None:
         return Plan("")
@@ -51,17 +53,17 @@ def better_copies(session: Session, state: ClusterState, backup: FetchedBackup, 
             ranking = CopySurvey(session, state, read_logs(session, state, tell=False), folder).ranking
     chosen = copy_of_backup(backup.manifest)
     notes = Plan("", notes=tuple(compare_with(chosen, ranking)))
-    has_loss = choice.ahead or not (state.has_quorum or start_is_enough(session.cluster, state, ranking))
-    if named or not has_loss:
+    if named:
         return notes
+    has_loss = choice.ahead or not (state.has_quorum or start_is_enough(session.cluster, state, ranking))
     bests = (history.best for history in ranking.candidates if history.best)
-    better = next((best for best in bests if _is_better(best, chosen)), None)
-    return notes.then(passing_over(better, chosen)) if better else notes
+    better = [best for best in bests if _is_better(best, chosen)] if has_loss else []
+    return notes.then(rivals_of_latest(session, backup, better))
 
 
 def _is_better(best: DataCopy, chosen: DataCopy) -> bool:
-    """Whether the best copy has later writes. Data that was moved aside, or began after a loss, is not wanted back."""
-    if best.kind is CopyKind.MOVED_ASIDE or best.history_label == AFTER_LOSS:
+    """Whether a member's data has later writes. What was moved aside, or began after a loss, is not wanted back."""
+    if best.kind not in (CopyKind.MEMBER, CopyKind.STRAY) or best.history_label == AFTER_LOSS:
         return False
     if best.cluster_id == chosen.cluster_id:
         return is_provably_newer(best, chosen) or salvages_more(best, chosen)
@@ -102,7 +104,7 @@ def compare_with(chosen: DataCopy, ranking: CopyRanking) -> Iterator[Note]:
             f"{describe(largest)} has {pluralize(largest.keys, 'key')}, and this backup only {chosen.keys}: to use that "
             f"copy, {command_for(largest)}"
         )
-    not_after_data_loss = (copy for copy in usable if copy.history_label != AFTER_LOSS)
+    not_after_data_loss = (copy for copy in usable if copy.history_label not in (AFTER_LOSS, ENDED))
     last_written = max((chosen, *not_after_data_loss), key=written_at)
     if last_written.cluster_id != chosen.cluster_id:
         yield Note.loss(

@@ -7,6 +7,8 @@ a `HostCopy`, a data directory on one of the hosts. That is fetched only after `
 Dangers, and what is done about them:
 
 - Writes after the backup are lost. The plan says since when, and the operator must confirm with the cluster's name.
+- `latest` may not be what the operator means: see `rivals.py`. The backups that a restore passes over are marked, so that
+  none of them is the `latest` afterwards.
 - The snapshot may not restore. It needs a test restore, now or as its manifest proves. It is also restored
   on every host beside the data, before any member stops.
 - A member of the old cluster may keep running beside the new one. The restore is refused while a member outside the
@@ -46,6 +48,7 @@ from ...values.dangers import Circumstance, Danger
 from ..backups.drill import DrillSite
 from ..backups.fetch import FetchedBackup
 from ..backups.fetch_from_host import ChosenBackup, HostCopy
+from ..backups.marking import mark_passed_over
 from ..backups.stored.manifest import Content
 from ..backups.trial_member import DrillResult
 from ..patroni import old_keys
@@ -116,7 +119,7 @@ def restore(
         consent,
         restore_plan,
         state,
-        lambda confirmed: _prepare_and_switch(confirmed, restore_plan, job, content),
+        lambda confirmed: _prepare_and_switch(confirmed, restore_plan, job, backup, content),
         canary=False,  # no test client measures the disruption: all members stop anyway
     )
     return restore_plan
@@ -161,12 +164,17 @@ def _before_stop(job: Rebuild) -> tuple[Stage, ...]:
 
 
 def _prepare_and_switch(
-    session: ConfirmedSession, restore_plan: Plan, job: Rebuild, content: Content | None
+    session: ConfirmedSession,
+    restore_plan: Plan,
+    job: Rebuild,
+    backup: FetchedBackup,
+    content: Content | None,
 ) -> None:
     job = job.with_certificates()
     with rebuild.cleanup_on_failure(session, job):
         session.execute(replace(restore_plan, stages=_before_stop(job)))
     expected = edited_content(content, job.snapshot, job.final_snapshot)
+    mark_passed_over(session, job.note, backup.manifest)
     with hint_on_failure(UNDO_HINT):
         rebuild.switch_and_verify(session, job, replace(restore_plan, stages=rebuild.switch(job)), expected)
 

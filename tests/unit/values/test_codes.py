@@ -42,6 +42,7 @@ no-terminal, not-ours, nothing-to-salvage, overdue, refused, sudo, timed-out, un
 SENTENCES = """
 adoption-unfinished, alarm, already-voter, auth-denied, auth-off, backup-damaged, backup-differs, backup-not-stored,
 backup-unconfirmed, backup-undone, backup-late, ca-keys-not-copied, renewal-incomplete, warning,
+backup-passed-over,
 backup-untested, backups-exist, behind, ca-keys-lost, ca-replacement-unfinished, certificate-expired,
 certificate-expiring, client-api, client-endpoint, client-failing, client-file, client-login, client-port-closed,
 client-rejected, client-settings, client-url-fails, cloned-host, connection-limit, corrupt, data-differs, data-lost,
@@ -70,7 +71,7 @@ CIRCUMSTANCES = """
 apiserver, breaks-objects, brings-back, deletes-backups, deletes-dependents, deletes-disk, existing-user,
 gives-up-writes, known-bugs, lets-in, locks-out, maybe-zombie, no-backup, no-tls, not-compared,
 other-manager, plain-clients, repeats-restore, reverts-access, revisions-go-back, serves-alone, stale-leader, starts-empty,
-unknown-encryption-key, unknown-serial, unverified-backup, v2-keys
+unknown-encryption-key, unknown-serial, unread-backups, unverified-backup, v2-keys
 """
 CHECKS = """
 access, address, application, architecture, certificates, client, clients, clock, commands, config, data, disk,

@@ -38,7 +38,7 @@ def is_recent(backup: Manifest, now: datetime) -> bool:
 
 
 def is_loss_of_keys(before: int, after: int) -> bool:
-    return before >= LOSS_MIN_KEYS and 2 * after < before
+    return 2 * after < before and (before >= LOSS_MIN_KEYS or after == 0)
 
 
 def describe_fewer_keys(before: Manifest, after: Manifest) -> str:

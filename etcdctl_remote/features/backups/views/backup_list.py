@@ -20,7 +20,11 @@ from ..stored.retention import ALWAYS, GIVEN_UP, Decision
 
 MAX_NAMED_UNVERIFIED = 3
 HEADINGS = ("BACKUP", ">AGE", ">SIZE", ">REVISION", ">KEYS", "DRILLED", "KEPT FOR")
-UNDONE = frozenset({BackupMark.UNDONE, BackupMark.RESTORE_UNDONE})
+DOUBTS = {
+    BackupMark.UNDONE: "has data that an undo has replaced",
+    BackupMark.RESTORE_UNDONE: "has data that an undo has replaced",
+    BackupMark.PASSED_OVER: "was passed over by a restore",
+}
 VERSIONED = (
     "this bucket keeps old versions: deleting only hides a backup, even a locked one, and frees no space; "
     f'see {page("docs/backups.md")}, "Versioned buckets"'
@@ -102,8 +106,8 @@ def _remarks(report: Listings, place: StoreListing) -> Iterator[Cell]:
             yield Cell(f"does not count: {decision.manifest.name}: {why}", "yellow")
         if why := _why_given_up(decision):
             yield Cell(f"kept: {decision.manifest.name}: {why}", "yellow")
-    if place.newest_drilled and UNDONE.intersection(marks_of(place.listing, place.newest_drilled.name)):
-        yield Cell(f"{place.newest_drilled.name} has data that an undo has replaced: run `backup`", "yellow")
+    if place.newest_drilled and place.doubt_mark:
+        yield Cell(f"{place.newest_drilled.name} {DOUBTS[place.doubt_mark]}: run `backup`", "yellow")
     for warning in place.fewer_keys(report.read_at).values():
         yield Cell(warning, "yellow")
     yield Cell(verdict(report, place), "red" if report.late(place) else "green")

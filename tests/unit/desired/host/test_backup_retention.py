@@ -94,7 +94,8 @@ def test_prune_keeps_the_newest_and_limits_by_count_size_and_age(
     [
         pytest.param(200, "a1 301 100", False, id="half of the keys are left"),
         pytest.param(200, "a1 301 99", True, id="fewer than half are left"),
-        pytest.param(19, "a1 301 0", False, id="few keys"),  # fewer than 20 keys are too few to judge
+        pytest.param(19, "a1 301 1", False, id="few keys"),  # fewer than 20 keys are too few to judge
+        pytest.param(1, "a1 301 0", True, id="no key is left"),
         pytest.param(5, "a1 299 5", True, id="lower revision"),
         pytest.param(5, "b2 299 5", False, id="lower revision of another cluster"),
         pytest.param(200, "a1 '' ''", True, id="counted only before"),

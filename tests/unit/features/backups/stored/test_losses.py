@@ -35,9 +35,10 @@ def without_drill(backup):
 
 
 @pytest.mark.parametrize(
-    ("keys_before", "keys_now", "lost"), [(200, 99, True), (200, 100, False), (20, 0, True), (19, 0, False)]
+    ("keys_before", "keys_now", "lost"),
+    [(200, 99, True), (200, 100, False), (20, 1, True), (19, 1, False), (1, 0, True), (0, 0, False)],
 )
-def test_a_loss_is_more_than_half_of_at_least_twenty_keys(keys_before, keys_now, lost):
+def test_a_loss_is_more_than_half_of_at_least_twenty_keys_or_all_of_fewer(keys_before, keys_now, lost):
     backups = [
         backup_with_keys(keys=keys_now, revision=301, hours_ago=0),
         backup_with_keys(keys=keys_before, revision=300, hours_ago=1),

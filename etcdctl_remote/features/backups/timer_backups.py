@@ -1,0 +1,37 @@
+"""List the backups that the hosts' timers have taken. They outlast the timer, and `destroy`, so every host is asked."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from functools import partial
+
+from ...desired.inventory.abilities import allows
+from ...engine.session.session import Session
+from ...errors import message_without_host
+from .stored.manifest import Manifest
+from .stored.on_nodes import OnNode, read_node_schedule
+
+
+@dataclass(frozen=True)
+class TimerBackups:
+    cluster: str
+    on_nodes: Mapping[str, OnNode] = field(default_factory=dict)
+    unread: Mapping[str, str] = field(default_factory=dict)
+    """The nodes that gave no list, and why."""
+
+    @property
+    def by_date(self) -> list[tuple[str, Manifest]]:
+        """The cluster's backups, each with its node, the newest first."""
+        everything = ((node, backup) for node, report in self.on_nodes.items() for backup in report.backups)
+        own = ((node, backup) for node, backup in everything if backup.cluster == self.cluster)
+        return sorted(own, key=lambda pair: pair[1].taken_at, reverse=True)
+
+
+def read_timer_backups(session: Session) -> TimerBackups:
+    """Ask all hosts in one round trip."""
+    cluster = session.cluster
+    if not allows(cluster, "backup.schedule"):
+        return TimerBackups(cluster.name)
+    on_nodes, failed = session.fleet.ask_all(partial(read_node_schedule, cluster), "list backups")
+    problems = {**session.unreachable, **failed}
+    unread = {name: message_without_host(name, problem) for name, problem in problems.items()}
+    return TimerBackups(cluster.name, on_nodes, unread)
