@@ -125,6 +125,15 @@ class BackupStored:
     copies_store: bool
 
 
+@dataclass(frozen=True)
+class LocationChanged:
+    """A backup location has gained or lost the backups of these names."""
+
+    url: str
+    added: list[str]
+    gone: list[str]
+
+
 Event = (
     StageStarted
     | StepStarted
@@ -139,6 +148,7 @@ Event = (
     | AtRevision
     | BackedUp
     | BackupStored
+    | LocationChanged
     | Baseline
     | NewerMember
     | StrayData

@@ -117,6 +117,8 @@ class Journal:
                 self._write("backup", **asdict(event))
             case events.BackupStored():
                 self._write("stored", **asdict(event))
+            case events.LocationChanged():
+                self._write("location", **asdict(event))
             case Baseline(cluster_id):
                 self._write("baseline", **{**asdict(event), "cluster_id": f"{cluster_id:x}"})
             case NewerMember(host, cluster_id, member_id, log_id, revision, decision=decision):

@@ -21,12 +21,12 @@ Tell = Callable[[str], None]
 
 _NAMES_BY_TYPE: dict[type | tuple[type, ...], str] = {
     str: "run at event task cluster who boot host step title text error message release cluster_id name sha256 manifest why "
-    "kind code member_id log_id decision data wal taken_at lost_keys",
+    "kind code member_id log_id decision data wal taken_at lost_keys url",
     int: "pid exit changes number total revision before after acknowledged lost fell_from",
     bool: "accepted drilled copies_store",
     (int, float): "clock seconds longest_gap",
     dict: "arguments",
-    list: "stages hosts runs",
+    list: "stages hosts runs added gone",
 }
 """The names of all events' fields, by type. Other fields are not checked: a newer version may have written them."""
 _FIELD_TYPES = {name: kind for kind, names in _NAMES_BY_TYPE.items() for name in names.split()}
@@ -38,6 +38,7 @@ _REQUIRED_FIELDS = {
     "reached": ("at", "release"),
     "defragmented": ("host", "before", "after", "seconds"),
     "backup": ("manifest",),
+    "location": ("at", "url", "added", "gone"),
     "stored": ("taken_at", "drilled", "lost_keys", "copies_store"),
 }
 """The fields that later runs rely on, besides `run` and `event`."""

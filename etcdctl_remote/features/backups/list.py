@@ -1,12 +1,12 @@
 """List the stored backups, and check them against `backup.keep` and `backup.max_age`: the *policy*. Contacts no node."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from functools import partial
 from pathlib import Path
 
-from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.model import ClusterSpec, Version
 from ...engine.session import prometheus
 from ...engine.session.prometheus import Sample
 from ...errors import Problem
@@ -73,6 +73,11 @@ class StoreListing:
         marks = marks_of(self.listing, self.newest_drilled.name) if self.newest_drilled else ()
         return next((mark for mark in marks if mark in IN_DOUBT), None)
 
+    def latest_of(self, cluster_id: int | None) -> Manifest | None:
+        """Return the newest drilled backup, unless it is in doubt or has another cluster ID. None stands for any ID."""
+        newest = self.newest_drilled
+        return newest if newest and not self.doubt_mark and cluster_id in (None, newest.cluster_id) else None
+
     @property
     def sound(self) -> list[Manifest]:
         """The backups of known age that have failed no drill, and whose data is not in doubt; the newest first."""
@@ -121,8 +126,17 @@ class Listings:
     @property
     def age(self) -> timedelta | None:
         """How old the newest drilled backup is, in any location; None if none was seen."""
-        ages = (self.read_at - place.newest_drilled.taken_at for place in self.places if place.newest_drilled)
-        return min(ages, default=None)
+        newest = (place.newest_drilled or place.too_new for place in self.places)
+        return min((self.read_at - backup.taken_at for backup in newest if backup), default=None)
+
+    def for_running(self, versions: Collection[Version]) -> Listings:
+        """Judge the backups by the members' versions too. An inventory that has missed an upgrade makes none too new."""
+
+        def judge(place: StoreListing) -> StoreListing:
+            was_downgraded = place.too_new and versions and place.too_new.too_new_for(max(versions))
+            return place if was_downgraded else replace(place, too_new=None)
+
+        return replace(self, places=tuple(map(judge, self.places)))
 
     @property
     def store_errors(self) -> Mapping[str, Problem]:

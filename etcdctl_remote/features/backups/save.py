@@ -38,7 +38,7 @@ from ...local import presence
 from ...local.background import start_in_background
 from ...observed.state import ClusterState
 from ...pki.keyring import decrypt, encrypt, read_identities
-from ...plan.events import BackupStored
+from ...plan.events import BackupStored, LocationChanged
 from ...plan.journal_entries import Baseline
 from ...values.finding import Finding
 from ...values.fix import NO_FIX, run, see
@@ -139,8 +139,10 @@ def _describe_lost_keys(
 
 
 def _record_stored(session: Session, saved: SavedBackup, lost_keys: str) -> None:
-    """Journal a sound backup for `status`, which reads no remote location."""
+    """Journal where the backup is, for `maintain`. Journal a sound one for `status` too, which reads no remote location."""
     manifest = saved.manifest
+    for url in saved.stored_in:
+        session.record_event(LocationChanged(url, added=[manifest.name], gone=[]))
     if saved.stored_in and not (manifest.failed or manifest.objection):
         is_copy = bool(manifest.pki) and any(is_elsewhere(session.cluster, url) for url in saved.stored_in)
         session.record_event(

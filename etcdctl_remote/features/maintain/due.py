@@ -8,16 +8,18 @@ from ...pki.generation import DUE
 from ...pki.profiles import Kind
 from ...pki.reasons import is_due
 from ..backups.list import Listings
+from ..status.report import Status
 
 BACKUPS_WITHIN_MAX_AGE = 4
 _LEFT_BY_RENEWAL = frozenset({Validity.DIFFERS_FROM_LAPTOP, Validity.NOT_LOADED, Validity.EXPIRED})
 """The verdicts on a host that a renewal has missed, because the host was down or the run was killed."""
 
 
-def is_backup_due(listings: Listings) -> bool:
-    """Whether a location lacks a recent backup. One that cannot be read is no reason, unless none can."""
+def is_backup_due(listings: Listings, status: Status | None) -> bool:
+    """Whether a location lacks a recent backup of this history. One that cannot be read is no reason, unless none can."""
     interval = listings.max_age / BACKUPS_WITHIN_MAX_AGE
-    newest = [place.newest_drilled for place in listings.places if not place.problem]
+    cluster_id = status.cluster_id if status and status.leader else None  # without a quorum, no backup counts
+    newest = [place.latest_of(cluster_id) for place in listings.places if not place.problem]
     return not newest or any(not backup or listings.read_at - backup.taken_at > interval for backup in newest)
 
 

@@ -33,6 +33,7 @@ from ..backups.list import Listings, StoreListing
 from ..backups.locations.open import Ask, open_backup_stores
 from ..backups.publish import SavedBackup
 from ..backups.stored.provenance import Provenance, read_provenance
+from ..backups.vanished import find_vanished, record_changes
 from ..certificates import metrics
 from ..certificates.list import certs
 from ..converge.renewal import MAY_BE_THROWN_AWAY
@@ -101,9 +102,11 @@ def maintain(cluster: ClusterSpec, run: Procedures, metrics_file: Path | None, *
     list_backups = partial(_list_backups, cluster, run, read_provenance(cluster))
     listing = start_in_background(list_backups)
     look = _look(run)
-    listings = listing.result()
+    versions = look.status.versions if look.status else ()
+    listings = listing.result().for_running(versions)
+    report.findings.extend(find_vanished(cluster, listings))
 
-    report.backup_due = due.is_backup_due(listings)
+    report.backup_due = due.is_backup_due(listings, look.status)
     if report.backup_due and not dry_run:
         _back_up(cluster, report, run)
         listings = list_backups()
@@ -115,6 +118,11 @@ def maintain(cluster: ClusterSpec, run: Procedures, metrics_file: Path | None, *
     if look.renewal_due:
         _renew(report, run)
         look = look if dry_run or report.renewal_waits else _look(run)
+
+    listings = listings.for_running(versions)
+    if not dry_run:
+        with report.attempt("recording the backups"):
+            record_changes(cluster, listings, "maintain")
 
     report.findings[:0] = look.findings()
     report.findings.extend(findings.about_backups(listings, backup_follows=dry_run and report.backup_due))

@@ -4,7 +4,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Literal
 
-from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.model import ClusterSpec, Version
 from ...observed.certificates.report_model import EXPIRY_WINDOW
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.faults import Fault, diagnose, member_of_row
@@ -75,6 +75,11 @@ class Status:
             row.node in finding.nodes or (finding.layer is Layer.CONNECTION and is_near_end)
             for finding in expiring
         )
+
+    @property
+    def versions(self) -> set[Version]:
+        """The versions of the members that respond."""
+        return {Version.parse_leading(row.version) for row in self.members if row.version}
 
     @property
     def advice(self) -> tuple[Coded, ...]:

@@ -42,7 +42,7 @@ no-terminal, not-ours, nothing-to-salvage, overdue, refused, sudo, timed-out, un
 SENTENCES = """
 adoption-unfinished, alarm, already-voter, auth-denied, auth-off, backup-damaged, backup-differs, backup-not-stored,
 backup-unconfirmed, backup-undone, backup-late, ca-keys-not-copied, renewal-incomplete, warning,
-backup-passed-over,
+backup-passed-over, backups-vanished,
 backup-untested, backups-exist, behind, ca-keys-lost, ca-replacement-unfinished, certificate-expired,
 certificate-expiring, client-api, client-endpoint, client-failing, client-file, client-login, client-port-closed,
 client-rejected, client-settings, client-url-fails, cloned-host, connection-limit, corrupt, data-differs, data-lost,

@@ -319,3 +319,12 @@ def pki_of(name: str) -> str:
 
 def name_of(cluster: str, taken_at: datetime) -> str:
     return f"{cluster}-{taken_at:{STAMP}}.db"
+
+
+def time_in_name(name: str) -> datetime | None:
+    """Read when a backup was taken from its name; None if that has no possible date."""
+    stamp = name.rpartition("-")[2].partition(".")[0]
+    try:
+        return datetime.strptime(stamp, STAMP).replace(tzinfo=UTC)
+    except ValueError:
+        return None

@@ -154,7 +154,7 @@ def verdict(report: Listings, place: StoreListing) -> str:
     if place.too_new:
         return (
             f"the newest drilled backup was saved by etcd {place.too_new.version}, and the inventory's older version "
-            "cannot restore it: run `backup`"
+            "cannot restore it: get the newer inventory, or run `backup` after a downgrade"
         )
     if place.newest_drilled is None:
         signed = " signed with this cluster's key" if place.unproven else ""

@@ -212,3 +212,18 @@ def test_a_backup_is_in_doubt_until_each_restore_that_passed_it_over_is_undone(s
     story.must(f"restore --from {garbage} --confirm demo")
     story.must(LATEST)
     assert len(story.keys) == 119
+
+
+@pytest.mark.parametrize("garbage", [0, 100])
+def test_cron_saves_the_restored_cluster_at_once_and_the_lost_garbage_is_no_loss(story, garbage):
+    good = story.back_up()
+    if garbage:
+        story.write(garbage)
+        story.back_up()
+    story.must(f"restore --from {good} --confirm demo")
+    story.write(5)
+    assert [bool(story.must("maintain -y")["backup"]) for _ in range(2)] == [True, False]
+    assert "fewer-keys" not in story.must("status")["warning_codes"]
+    story.delete()
+    story.must(LATEST)
+    assert len(story.keys) == 24
