@@ -321,7 +321,7 @@ def rotate_certs(
 def _change_passwords(flags: ChangeFlags, *, unshared: bool) -> None:
     from ..features.clients.part import change_passwords
 
-    clients = ClientUpdate(sets_auth=True, new_passwords=True)
+    clients = ClientUpdate(new_passwords=True)
     policy = replace(RENEWAL, unshared=unshared, clients=clients, ending=BY_DEPLOY)
     run_and_report(policy, change_passwords, flags, "done", journal_flags={"passwords": True})
 

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from dataclasses import asdict
 
 from ...values.quantities import exact_size
+from . import delivery_keys
 from .durations import duration
 from .model import ClientSpec, ClusterSpec, NodeSpec, ScheduleSpec
 
@@ -42,6 +43,7 @@ def summary(cluster: ClusterSpec) -> dict[str, str]:
             if written_address(node)
         },
         **{f"clients.{client.name}": _access(client) for client in cluster.clients},
+        **{key: value for client in cluster.clients for key, value in _delivery(client).items()},
         **{recipient_key(recipient): "listed" for recipient in recipients},
         **dict(_settings(cluster)),
         **_schedule(cluster),
@@ -103,6 +105,15 @@ def _access(client: ClientSpec) -> str:
     # `readwrite` also counts as `read`, so that a change from `read` to `readwrite` only adds a right.
     rights = (f"{access} {prefix}" for prefix in client.prefixes for access in {"read", client.access})
     return _hashes(client.kind, *rights)
+
+
+def _delivery(client: ClientSpec) -> dict[str, str]:
+    values = {
+        delivery_keys.HOSTS: delivery_keys.hosts_value(client),
+        delivery_keys.TO: client.to if client.hosts else "",
+        delivery_keys.COMMANDS: _hashes(repr((client.reload, client.ready))),
+    }
+    return {delivery_keys.key(client.name, field): value for field, value in values.items()}
 
 
 def _hashes(*texts: str) -> str:

@@ -44,7 +44,7 @@ class ClientUpdate:
     """What a task does for the clients, after its own plan."""
 
     sets_auth: bool = False
-    """Whether the task applies the inventory's `auth`. Other tasks only deliver files, and delete replaced users."""
+    """Whether the task applies the inventory's `auth` and `clients`. Other tasks serve the clients as they were deployed."""
     admits: bool = False
     """Whether the task decides who gets in, as only `deploy` does. Other tasks give a revoked client nothing."""
     rebuilds: bool = False
@@ -52,8 +52,12 @@ class ClientUpdate:
     to_renew: Due | None = None
     """Which certificates to renew; by default those that have expired."""
     new_passwords: bool = False
+    new_commands: bool = False
+    """Whether the inventory's `reload` and `ready` run, although they may not be deployed: `deploy` is at work."""
     new_ca: bool = False
     """Whether the task replaces the client CA, so that it can sign even if the old key is lost."""
+    keeps_members: bool = False
+    """Whether the task leaves the members and their settings as they are. The runner sets it from the policy."""
     leaving: str = ""
     """The node that the task removes."""
 

@@ -30,6 +30,7 @@ from ...pki.clients import client_certificates, passwords
 from ...pki.generation import Generation
 from ...pki.store import Store
 from ...remote.host import Command, Host
+from ..clients.deployed import read_deployed
 from . import expired_ca, from_nodes
 from .from_nodes import NAMES, Files
 from .restore import signing_key_file, staging_store, swap_in
@@ -97,7 +98,10 @@ def _update_copy(session: Session, copy: Store, generation: Generation, now: dat
     has_unrecorded_change = None in authors_by_part.values()  # then no record says what else has changed
     if history.CLIENTS in authors_by_part or has_unrecorded_change:
         # Issue in the real store, not in the copy: requests to an external CA must outlast this run.
-        client_certificates.issue(session.certs.store(), cluster, generation, cluster.clients, now)
+        store = session.certs.store()
+        deployed = read_deployed(session, client_certificates.newest(store))
+        clients = [client for client in deployed.cluster.clients if client.name in deployed.known]
+        client_certificates.issue(store, cluster, generation, clients, now)
     stale = (passwords.FILE, passwords.SEALED) if history.PASSWORDS in authors_by_part else ()
     files = {
         name: content

@@ -12,7 +12,7 @@ from ...observed.certificates import attached
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.report_model import CertReport, Survey
 from ...observed.connectivity.wire import read_certificates
-from ...pki.clients.issued import Issued, for_listing
+from ...pki.clients.issued import Issued, for_listing, read_register
 from ...pki.generation import Generation
 from ...pki.resealing import protection_warnings
 from ...pki.rotation import unfinished_ca_notes
@@ -32,9 +32,10 @@ def certs(session: Session, within: timedelta | None = None) -> CertReport:
     cluster = session.cluster
     pki = cluster.pki
     generation, store_problem = _read_store(session)
-    applications, register_problem = _read_register(session, generation)
+    register, register_problem = _read_register(session)
     survey = _survey(session, partial(read_certificates, cluster, generation), within)
-    survey = replace(survey, generation=generation, applications=applications)
+    applications = for_listing(register, generation.revocations.serials if generation else (), survey.now)
+    survey = replace(survey, generation=generation, applications=applications, register=register)
     return CertReport(
         cluster.name,
         taken=survey.now,
@@ -75,11 +76,10 @@ def _former_addresses(session: Session, nodes: Mapping[str, NodeCertificates]) -
     return tuple(f"to fix after the certificates below: {fault}" for fault in faults)
 
 
-def _read_register(session: Session, generation: Generation | None) -> tuple[tuple[Issued, ...], str]:
+def _read_register(session: Session) -> tuple[tuple[Issued, ...], str]:
     """Read the certificates of applications; or say why the register cannot be read."""
     try:
-        revoked = generation.revocations.serials if generation else ()
-        return for_listing(session.certs.store().root, revoked, datetime.now(UTC)), ""
+        return read_register(session.certs.store().root), ""
     except Problem as problem:
         return (), (f"{problem.message}: {problem.hint}" if problem.hint else problem.message)
 

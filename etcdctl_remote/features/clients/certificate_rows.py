@@ -1,35 +1,46 @@
 """The rows of `certs` for the clients: one for each *place* (a client on one host), with the flaws of its files."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from ...desired.host.spec import FileSpec
 from ...desired.inventory.model import ClientSpec
+from ...engine.session.histories import FETCH
 from ...engine.session.session import Session
 from ...observed.certificates.leaf_checks import ROTATE, date_flaws
 from ...observed.certificates.pem_files import parse_bundle
 from ...observed.certificates.report_model import APPLICATION, DISK, Row, Survey, Validity
 from ...pki.clients.issued import Issued
 from ...pki.inspect import Leaf
+from ...pki.reasons import is_due
 from ...values.finding import Finding
 from ...values.fix import by_hand, run
 from .delivered import Delivered
+from .deployed import read_deployed
 from .files import CA, CERTIFICATE, KEY
-from .state import observe_directories, places_of
+from .state import Place, observe_directories, places_of
 
 
 def rows(session: Session, survey: Survey) -> Iterator[Row]:
-    """Judge the certificate of every client, on each of its hosts."""
-    delivered, problems = observe_directories(session)
+    """Judge the certificate of every deployed client, on each of its hosts. Before the first deploy, all are missing."""
     revoked = survey.generation.revocations.serials if survey.generation else ()
     stored = {  # each client's newest certificate in the store
         entry.name: entry
         for entry in survey.applications
         if entry.from_inventory and not entry.carried_over and entry.leaf.serial not in revoked
     }
-    for client in survey.cluster.clients:
+    deployed = read_deployed(session, stored)
+    delivered, problems = observe_directories(replace(session, cluster=deployed.cluster))
+    yield from _unlisted_rows(survey, deployed.unlisted)
+    for client in deployed.cluster.clients:
         for place in places_of(client):
             row = Row(client.name, APPLICATION, f"{DISK}@{place.host}", renew_by=ROTATE)
+            if (
+                session.records.last
+                and client.name not in deployed.known
+                and not _has_files(delivered, place)
+            ):
+                continue
             if place in problems:
                 yield survey.judged(row, Finding(Validity.NOT_SEEN, problems[place].problem))
             elif leaves := parse_bundle(delivered[place].texts.get(CERTIFICATE)):
@@ -39,6 +50,29 @@ def rows(session: Session, survey: Survey) -> Iterator[Row]:
             else:
                 missing = Finding(Validity.MISSING, f"{client.to} has no certificate", run("deploy"))
                 yield survey.judged(row, missing)
+
+
+def _has_files(delivered: Mapping[Place, Delivered], place: Place) -> bool:
+    return place in delivered and bool(delivered[place].current)
+
+
+def _unlisted_rows(survey: Survey, places: Iterable[Place]) -> Iterator[Row]:
+    """Report a deployed place that the inventory lacks, once a certificate that it may have is due."""
+    generation = survey.generation
+    if generation is None:
+        return
+    for place in places:
+        given = (entry for entry in survey.register if entry.from_inventory and entry.name == place.client)
+        leaves = (entry.leaf for entry in given if entry.accepted(generation, survey.now))
+        ca_end = generation.authorities.client.not_after
+        if ends := [leaf.not_after for leaf in leaves if is_due(leaf, ca_end, survey.now)]:
+            problem = (
+                f"{place} is deployed, but not in this inventory, so nothing here renews its certificate, "
+                f"which may end on {min(ends):%Y-%m-%d}"
+            )
+            fix = by_hand(FETCH).or_else(run("deploy").remark("to end its access"))
+            row = Row(place.client, APPLICATION, f"{DISK}@{place.host}")
+            yield survey.judged(row, Finding(Validity.NOT_SEEN, problem, fix))
 
 
 def _flaws(

@@ -21,6 +21,7 @@ from ...errors import Failed, Problem
 from ...observed.clients.accounts import Accounts
 from ...observed.state import ClusterState
 from ...pki.clients.delivery import Holder, holders
+from ...pki.generation import EXPIRED
 from ...plan.step import Note, Plan
 from ...remote.this_computer import beside_inventory
 from ...values.dangers import Circumstance, Danger
@@ -30,6 +31,7 @@ from ..auth.changes import DISABLE, ENABLE, Account, Change
 from ..auth.steps import ChangeAuth
 from ..patroni import patroni
 from . import notes, planner, state, trial
+from .deployed import Deployed
 from .desired import DesiredClients, issue_and_save, read_desired_clients, with_logins
 from .state import ClientState, Place
 from .steps import Reload, WriteClientFiles, WriteFolder
@@ -50,31 +52,68 @@ def survey(
 
     With `ahead`, plan for the time after the task: the endpoints are then the inventory's, not the present members'.
     """
-    cluster = session.cluster
     desired = read_desired_clients(session, update)
     logins = [*desired.logins.values(), *desired.retired_logins.values()]
     if own_login := session.certs.login():
         logins.append(own_login)
-    observed = state.observe(session, logins)
+    observed = state.observe(replace(session, cluster=desired.cluster), logins)
+    if desired.deployed:
+        held = frozenset() if update.new_commands else _held_clients(desired, desired.deployed, observed)
+        desired = replace(_without_first_deliveries(desired, desired.deployed, observed), held=held)
+    desired = _with_members(session, desired, update, observed.cluster_state, ahead=ahead)
+    return with_logins(desired, observed.accounts, renew=update.new_passwords), observed
+
+
+def _without_first_deliveries(
+    desired: DesiredClients, deployed: Deployed, observed: ClientState
+) -> DesiredClients:
+    """Keep what the hosts and etcd show to be deployed."""
+    deployed = deployed.seen(observed.places)
+    names = {client.name for client in deployed.cluster.clients}
+    return replace(
+        desired,
+        cluster=deployed.cluster,
+        deployed=deployed,
+        due_certificates={name: why for name, why in desired.due_certificates.items() if name in names},
+        kept_roles=observed.accounts.roles,
+    )
+
+
+def _held_clients(desired: DesiredClients, deployed: Deployed, observed: ClientState) -> frozenset[str]:
+    """After a failed reload, a person may give a corrected command to any task: `deploy` refuses during some changes."""
+    if desired.like_for_like:
+        return deployed.other_commands
+    unloaded = {place.client for place, files in observed.places.items() if files.loaded != files.current}
+    return deployed.other_commands - unloaded
+
+
+def _with_members(
+    session: Session, desired: DesiredClients, update: ClientUpdate, seen: ClusterState, *, ahead: bool
+) -> DesiredClients:
+    """Add the members' endpoints, and the nodes that keep their users."""
+    cluster = session.cluster
     leaving = cluster.leaving if update.admits else (update.leaving,)
     nodes = cluster.without(leaving).nodes
     inventory_urls = {node.name: cluster.client_url(node) for node in nodes if node.address or node.advertise}
-    member_urls = _voter_urls(observed.cluster_state, inventory_urls)
-    urls = inventory_urls if ahead or not member_urls else member_urls
+    member_urls = _voter_urls(seen, inventory_urls)
+    if update.keeps_members:
+        urls = member_urls if all(voter.started for voter in seen.voters) else {}
+    else:
+        urls = inventory_urls if ahead or not member_urls else member_urls
     applies_inventory = ahead and update.sets_auth  # as `deploy` does; other tasks keep the TLS settings
-    specs = [cluster] if applies_inventory else [session.observer.running(node.name) for node in nodes]
+    members = [node.name for node in nodes if node.name in member_urls] or [node.name for node in nodes]
+    specs = [cluster] if applies_inventory else [session.observer.running(name) for name in members]
     # With `tls.clients: both`, members serve https but still advertise http.
     if not any(spec.tls.plain_clients for spec in specs):
         urls = {name: url.replace("http://", "https://", 1) for name, url in urls.items()}
     staying = [node.name for node in nodes]
     staying += [name for name in member_urls if name not in leaving]
-    desired = replace(
+    return replace(
         desired,
         nodes=tuple(dict.fromkeys(staying)),
         endpoints=dict(sorted(urls.items())),
         new_ca=ahead and update.new_ca,
     )
-    return with_logins(desired, observed.accounts, renew=update.new_passwords), observed
 
 
 def _voter_urls(cluster_state: ClusterState, inventory_urls: Mapping[str, str]) -> dict[str, str]:
@@ -131,17 +170,21 @@ def deliver(session: ConfirmedSession, update: ClientUpdate) -> planner.Deliveri
     Return the deliveries that are still due. Failed if auth is not as the inventory says.
     """
     desired, observed = survey(session, update)
-    if observed.denied and (desired.auth is not None or update.rebuilds):
+    if observed.denied and (desired.auth is not None or update.rebuilds or update.new_passwords):
         raise observed.denied
     desired = issue_and_save(session, desired)
     _change_auth(session, observed, _access_title(desired), planner.access(desired, observed))
     files = planner.deliveries(desired, observed)
     failed = _deliver_files(session, desired, observed, files)
+    held = {place: why for place, why in files.left_out.items() if place.client in desired.held}
 
-    without_renewals = replace(update, to_renew=None, new_passwords=False)  # they must not happen twice
+    expired = replace(EXPIRED, like_for_like=desired.like_for_like)
+    without_renewals = replace(update, to_renew=expired, new_passwords=False)  # they must not happen twice
     desired, observed = survey(session, without_renewals)
     due = planner.deliveries(desired, observed)
-    due = replace(due, left_out={**due.left_out, **failed})
+    due = replace(
+        due, left_out={**due.left_out, **held, **failed}, needs_deploy=due.needs_deploy or bool(held)
+    )
     restrictions = planner.restrictions(desired, observed, due.behind)
     if ENABLE in restrictions:
         _refuse_denied(session, desired, observed, "etcd's auth was not enabled")
@@ -155,7 +198,7 @@ def deliver(session: ConfirmedSession, update: ClientUpdate) -> planner.Deliveri
 
 
 def _access_title(desired: DesiredClients) -> str:
-    return GRANT if desired.auth else "Open etcd to all clients"
+    return GRANT if desired.auth or desired.new_logins else "Open etcd to all clients"
 
 
 def _deliver_files(

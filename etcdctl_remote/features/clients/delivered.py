@@ -5,6 +5,7 @@ A *set* is a subdirectory with one version of all those files. The links `curren
 
 import hashlib
 import re
+import stat
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -17,9 +18,11 @@ from ...local import presence
 from ...observed.host.file_state import PathState
 from ...remote.host import Command, Host
 from ...values import untrusted
-from .files import CA, CERTIFICATE, CURRENT, ENDPOINTS, LOADED, SOURCE
+from ..monitoring import files as monitoring
+from .files import CA, CERTIFICATE, CURRENT, ENDPOINTS, KEY, LOADED, SOURCE
 
-_TEXTS = (SOURCE, ENDPOINTS, CA, CERTIFICATE)
+_MONITORING = (monitoring.CONFIG, monitoring.TARGETS, monitoring.RULES)
+_TEXTS = (SOURCE, ENDPOINTS, CA, CERTIFICATE, *_MONITORING)
 
 
 @dataclass(frozen=True)
@@ -30,13 +33,28 @@ class Delivered:
     files: Mapping[str, PathState] = field(default_factory=dict)
     """The files of the set in use, by name. On this computer they have no owner or mode to compare."""
     texts: Mapping[str, bytes] = field(default_factory=dict)
-    """The content of its CAs, its certificate, its endpoints, and the file `SOURCE`, which names cluster and client."""
+    """The content of the files in `_TEXTS`, none of which is a secret."""
     addresses: frozenset[str] = frozenset()
     """The addresses of the client's host."""
     outdated_mount: bool = False
     """Whether a container has mounted an earlier set, which lacks the present files."""
     deleted_mount: bool = False
     """Whether a container has mounted files that no longer exist."""
+
+    @property
+    def endpoints(self) -> list[str]:
+        return self.texts.get(ENDPOINTS, b"").decode("latin-1").replace(",", " ").split()
+
+    @property
+    def group(self) -> str | None:
+        """The group that may read the key; None if only its owner may."""
+        key = self.files.get(KEY)
+        return key.group if key and key.mode & stat.S_IRGRP else None
+
+    @property
+    def monitoring_files(self) -> dict[str, bytes]:
+        """Prometheus's files that depend on the members' settings."""
+        return {name: self.texts[name] for name in _MONITORING if self.texts.get(name)}
 
     def has(self, file: FileSpec) -> bool:
         """Whether the set in use has this content under this name, with these rights."""

@@ -19,6 +19,8 @@ from ...values import untrusted
 from ...values.secret import Login, Secret
 from ..auth import node_users
 from ..auth.changes import ROOT, Account
+from .delivered import Delivered
+from .deployed import Deployed, read_deployed
 from .files import ClientFiles, ClientSecrets, client_files
 
 RETIRED = "@retired"
@@ -43,13 +45,25 @@ class DesiredClients:
     nodes: tuple[str, ...] = ()
     """The nodes that keep their users."""
     endpoints: Mapping[str, str] = field(default_factory=dict)
-    """The client URL of each member."""
+    """The client URL of each member. Empty if they are unknown: each place then keeps those that it has."""
     data_replaced: bool = False
     """Whether this task replaces etcd's data. The clients then have their passwords already, so auth is enabled at once."""
     retired_logins: Mapping[str, Login] = field(default_factory=dict)
     """The last login of each client that now logs in by certificate. A restore may make that login valid again."""
     new_ca: bool = False
     """Whether a new CA will sign by the time that the clients get their files."""
+    deployed: Deployed | None = None
+    """None if this task applies the inventory's `clients`. Otherwise `cluster` has only the deployed ones."""
+    held: frozenset[str] = frozenset()
+    """The clients that get nothing, because a reload would run another command than the deployed one."""
+    kept_roles: Mapping[str, frozenset[Permission]] = field(default_factory=dict)
+    """The permissions in etcd of the roles that this task leaves as they are."""
+    new_logins: tuple[str, ...] = ()
+    """The clients that get a new user and password, although this task leaves auth as it is."""
+    like_for_like: bool = False
+    """Whether a new certificate gets the key type of the one that it replaces."""
+    keeps_members: bool = False
+    """Whether this task leaves the members and their settings as they are, whatever the inventory says."""
 
     @property
     def admitted_clients(self) -> list[ClientSpec]:
@@ -57,14 +71,19 @@ class DesiredClients:
         shut_out = set(self.revoked) - self.due_certificates.keys()
         return [client for client in self.cluster.clients if client.name not in shut_out]
 
-    def files(self, client: ClientSpec) -> ClientFiles:
-        """Return a client's files. A certificate that is still due is empty: such a plan is only shown."""
+    def files(self, client: ClientSpec, present: Delivered) -> ClientFiles:
+        """Return the files that follow the `present` ones. A certificate that is due is empty: such a plan is only shown."""
         entry = None if client.name in self.due_certificates else self.certificates[client.name]
         certificate = entry.certificate_pem if entry else b""
         key = entry.key_pem if entry else None
         bundle = self.generation.ca_bundle if self.generation else b""
         secrets = ClientSecrets(bundle, certificate, key or Secret(b""), self.logins.get(client.name))
-        return client_files(self.cluster, client, secrets, self.endpoints)
+        if self.deployed:
+            client = replace(client, group=present.group)
+        endpoints = self.endpoints or dict(zip(present.endpoints, present.endpoints, strict=True))
+        same_members = self.keeps_members and list(endpoints.values()) == present.endpoints
+        kept = present.monitoring_files if same_members else {}
+        return client_files(self.cluster, client, secrets, endpoints, kept)
 
     def account(self, client: ClientSpec) -> Account | None:
         """Return a client's user and role; None for one that reads no keys, such as Prometheus."""
@@ -77,13 +96,28 @@ class DesiredClients:
         read_only = client.access == "read"
         access = READ if read_only else READWRITE
         verb = "read" if read_only else "read and write"
+        role = f"{ROLE_PREFIX}{client.name}"
+        permissions = frozenset(Permission.on_prefix(prefix, access) for prefix in client.prefixes)
         return Account(
             user,
-            role=f"{ROLE_PREFIX}{client.name}",
+            role=role,
             password=login.password if login else None,
-            permissions=frozenset(Permission.on_prefix(prefix, access) for prefix in client.prefixes),
+            permissions=self.kept_roles.get(role, frozenset()) if self.deployed else permissions,
             access=f"{verb} {', '.join(prefix or 'all keys' for prefix in client.prefixes)}",
         )
+
+    def sets_login(self, client: ClientSpec) -> bool:
+        """Whether this task creates or corrects the client's user."""
+        return bool(self.auth) or client.name in self.new_logins
+
+    def unable_to_change_password(self, in_etcd: Accounts) -> set[str]:
+        """Name the deployed clients that have a password, and of which some place could not get a new one."""
+        listed = {client.name for client in self.cluster.clients}
+        unlisted = {place.client for place in self.deployed.unlisted} if self.deployed else set()
+        with_user = set(map(client_of, in_etcd.our_users))
+        of_gateway = {client.name for client in self.cluster.clients if client.uses_gateway}
+        lost = (of_gateway & with_user) - self.logins.keys()
+        return lost | {name for name in self.logins if name not in listed or name in unlisted | self.held}
 
     @property
     def node_accounts(self) -> list[Account]:
@@ -106,15 +140,16 @@ def _uses_keys(client: ClientSpec) -> bool:
 
 def read_desired_clients(session: Session, update: ClientUpdate) -> DesiredClients:
     """Read what the certificate store has for the clients, and work out which certificates are due."""
-    cluster = session.cluster
     generation = session.certs.load()
     store = session.certs.store()
-    newest = client_certificates.newest(store) if cluster.clients or cluster.auth else {}
+    newest = client_certificates.newest(store) if session.cluster.clients or session.cluster.auth else {}
+    deployed = None if update.sets_auth else read_deployed(session, newest)
+    cluster = deployed.cluster if deployed else session.cluster
     to_renew = update.to_renew or EXPIRED
     due = client_certificates.due_for_renewal(cluster, generation, newest, datetime.now(UTC), to_renew)
     revoked = client_certificates.revoked(cluster, generation, newest)
     due = {name: reason for name, reason in due.items() if update.admits or name not in revoked}
-    all_logins = passwords.read(store) if cluster.clients else {}
+    all_logins = passwords.read(store) if session.cluster.clients else {}
     logins = {name: login for name, login in all_logins.items() if not name.endswith(RETIRED)}
     retired = {name.removesuffix(RETIRED): login for name, login in all_logins.items() if name not in logins}
     auth = cluster.auth if update.sets_auth else None
@@ -128,6 +163,9 @@ def read_desired_clients(session: Session, update: ClientUpdate) -> DesiredClien
         revoked=tuple(revoked),
         data_replaced=update.rebuilds,
         retired_logins=retired,
+        deployed=deployed,
+        like_for_like=to_renew.like_for_like,
+        keeps_members=update.keeps_members,
     )
 
 
@@ -137,8 +175,6 @@ def with_logins(desired: DesiredClients, accounts: Accounts, *, renew: bool) -> 
     A new password comes with a new user, NAME@2, so that the old one works until every host has been reloaded. If
     etcd has NAME@3 and the store only NAME@2, the store is an old copy. Its password may have leaked, so make NAME@4.
     """
-    if desired.auth is None:
-        return desired
 
     def login_for(name: str) -> Login:
         previous = desired.logins.get(name)
@@ -150,6 +186,10 @@ def with_logins(desired: DesiredClients, accounts: Accounts, *, renew: bool) -> 
         users = (name if number == 1 else f"{name}@{number}" for number in itertools.count(latest + 1))
         return Login(next(user for user in users if user not in accounts.users), shared_secrets.password())
 
+    if desired.auth is None:
+        names = [client.name for client in desired.cluster.clients if renew and client.name in desired.logins]
+        logins = {**desired.logins, **{name: login_for(name) for name in names}}
+        return replace(desired, logins=logins, new_logins=tuple(names))
     clients = desired.cluster.clients if desired.auth else ()
     with_password = [client.name for client in clients if needs_password(desired.cluster, client)]
     without_password = {client.name for client in clients} - {*with_password}
@@ -181,14 +221,17 @@ def issue_and_save(session: Session, desired: DesiredClients) -> DesiredClients:
         **desired.logins,
         **{name + RETIRED: login for name, login in desired.retired_logins.items()},
     }
-    if desired.auth is not None and all_logins != passwords.read(store):
+    if (desired.auth is not None or desired.new_logins) and all_logins != passwords.read(store):
         passwords.write(store, all_logins)
-    if (
-        generation is None
-        or client_certificates.signers(generation).client.key_lost
-        or not desired.due_certificates
-    ):
+    names = desired.due_certificates.keys() - desired.held
+    if generation is None or client_certificates.signers(generation).client.key_lost or not names:
         return desired
-    due = [client for client in desired.cluster.clients if client.name in desired.due_certificates]
-    client_certificates.issue(store, desired.cluster, generation, due, datetime.now(UTC))
-    return replace(desired, certificates=client_certificates.newest(store), due_certificates={}, revoked=())
+    due = [client for client in desired.cluster.clients if client.name in names]
+    like = desired.certificates if desired.like_for_like else {}
+    client_certificates.issue(store, desired.cluster, generation, due, datetime.now(UTC), like=like)
+    return replace(
+        desired,
+        certificates=client_certificates.newest(store),
+        due_certificates={name: why for name, why in desired.due_certificates.items() if name not in names},
+        revoked=tuple(name for name in desired.revoked if name not in names),
+    )

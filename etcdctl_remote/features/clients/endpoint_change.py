@@ -35,7 +35,6 @@ from ...values.dangers import Circumstance, Danger
 from ..patroni import patroni
 
 if TYPE_CHECKING:
-    from .delivered import Delivered
     from .state import Place
 
 SAME_START_SECONDS = 2.0
@@ -57,6 +56,8 @@ class EndpointChange(Part):
     """The endpoints that one task takes away."""
 
     session: Session
+    update: ClientUpdate
+    """What the clients get before their last endpoint goes."""
     losing_endpoint: set[str] = field(default_factory=set)
     """The members whose endpoint will go away, and whose clients have not been prepared for that yet."""
     removed: set[str] = field(default_factory=set)
@@ -118,7 +119,7 @@ class EndpointChange(Part):
             self.losing_endpoint.remove(name)
             state = observe_stable(self.session)
             if name in state.serving and len(state.serving) > 1:
-                _deliver_first(session, state, name)
+                _deliver_first(session, self.update, state, name)
                 _await_patroni(self.session, state, name)
 
 
@@ -166,24 +167,18 @@ def _stranded_places(session: Session, staying: Iterable[str]) -> list[Place]:
     staying_endpoints = _host_ports(staying)
     if not session.cluster.clients:
         return []
+    from .deployed import read_deployed
     from .state import observe_directories
 
-    places, _ = observe_directories(session)
+    places, _ = observe_directories(replace(session, cluster=read_deployed(session, {}).cluster))
     stranded = []
     for place, delivered in places.items():
         if not delivered.current:  # it has no files yet
             continue
         awaits_reload = delivered.loaded != delivered.current
-        if awaits_reload or staying_endpoints.isdisjoint(_delivered_host_ports(delivered)):
+        if awaits_reload or staying_endpoints.isdisjoint(_host_ports(delivered.endpoints)):
             stranded.append(place)
     return stranded
-
-
-def _delivered_host_ports(delivered: Delivered) -> set[str]:
-    """Return the endpoints in a client's files, which list URLs separated by commas, as `host:port`."""
-    from .files import ENDPOINTS
-
-    return _host_ports(delivered.texts[ENDPOINTS].decode("latin-1").strip().split(","))
 
 
 def _reload_dangers(session: Session, staying: Iterable[str]) -> Iterator[Danger]:
@@ -231,13 +226,13 @@ def depending_on(session: Session, state: ClusterState, name: str) -> list[Place
     return _stranded_places(session, other_urls)
 
 
-def _deliver_first(session: ConfirmedSession, state: ClusterState, name: str) -> None:
+def _deliver_first(session: ConfirmedSession, update: ClientUpdate, state: ClusterState, name: str) -> None:
     """If some client depends on the member `name`, give the clients new files now."""
     if not (stranded := depending_on(session, state, name)):
         return
     from .deliver import STEPS, deliver
 
-    behind = deliver(session.allowing(*STEPS), ClientUpdate()).behind
+    behind = deliver(session.allowing(*STEPS), update).behind
     if failed := {str(place): behind[place] for place in stranded if place in behind}:
         raise Failed(
             f"{name} keeps its endpoint, because it may be the last that some clients know; the cluster keeps working",

@@ -46,15 +46,20 @@ def source(cluster: ClusterSpec, client: ClientSpec) -> str:
 
 
 def client_files(
-    cluster: ClusterSpec, client: ClientSpec, secrets: ClientSecrets, members: Mapping[str, str]
+    cluster: ClusterSpec,
+    client: ClientSpec,
+    secrets: ClientSecrets,
+    members: Mapping[str, str],
+    kept: Mapping[str, bytes] = frozendict(),
 ) -> ClientFiles:
-    """Say which files a client should have. `members` has each member's client URL."""
+    """Say which files a client should have. `members` has each member's client URL, and `kept` files that stay."""
     texts = {
         SOURCE: source(cluster, client),
         ENDPOINTS: ",".join(members.values()),
         **_config(cluster, client, secrets, members),
     }
     contents: dict[str, bytes | Secret] = {name: f"{text}\n".encode() for name, text in texts.items()}
+    contents |= {name: content for name, content in kept.items() if name in texts}
     contents |= {CA: secrets.bundle, CERTIFICATE: secrets.certificate, KEY: secrets.key}
     if secrets.login:
         contents |= {"username": secrets.login.user.encode(), PASSWORD: secrets.login.password}

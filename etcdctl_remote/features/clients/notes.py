@@ -20,7 +20,7 @@ from ...values.dangers import Circumstance, Danger
 from ..auth.changes import ROOT
 from .delivered import Delivered
 from .desired import DesiredClients
-from .files import CURRENT, ENDPOINTS, PASSWORD
+from .files import CURRENT, PASSWORD
 from .planner import Deliveries
 from .state import ClientState, Place, places_of
 
@@ -32,7 +32,10 @@ AUTH_ENDS = Danger(
 def notes(desired: DesiredClients, observed: ClientState, deliveries: Deliveries) -> Iterator[str | Note]:
     """Say which clients are affected and why, what they must do themselves, and which users others have created."""
     for name, reason in desired.due_certificates.items():
-        yield Note.fact(f"certificate for the client {name} ({reason})")
+        if name not in desired.held:
+            yield Note.fact(f"certificate for the client {name} ({reason})")
+    if desired.deployed and (places := ", ".join(map(str, desired.deployed.undeployed))):
+        yield Note.fact(f"only `deploy` gives the first files to {places}")
     for client in desired.cluster.clients:
         changed = [observed.places[place] for place in places_of(client) if place in deliveries.stages]
         yield from _new_files_notes(desired, client, changed)
@@ -53,13 +56,13 @@ def _new_files_notes(
     desired: DesiredClients, client: ClientSpec, changed: Sequence[Delivered]
 ) -> Iterator[str | Note]:
     """Say what new files mean for one client. `changed` has the present files of each of its places to update."""
-    (endpoints,) = (file for file in desired.files(client).files if file.path.endswith(f"/{ENDPOINTS}"))
+    endpoints = list(desired.endpoints.values())
     if any(not delivered.current for delivered in changed):
         yield Note.fact(
             f"{client.name} gets its first files in {client.to}/{CURRENT}: point it to them, and restart it yourself"
         )
-    if any(delivered.current and not delivered.has(endpoints) for delivered in changed):
-        yield Note.fact(f"{client.name} gets the new endpoints {','.join(desired.endpoints.values())}")
+    if endpoints and any(delivered.current and delivered.endpoints != endpoints for delivered in changed):
+        yield Note.fact(f"{client.name} gets the new endpoints {','.join(endpoints)}")
     if client.name in desired.retired_logins and any(PASSWORD in delivered.files for delivered in changed):
         yield (
             f"{client.name} is known by its certificate from now on: its files `username` and `password` are "
@@ -118,9 +121,7 @@ def dangers(desired: DesiredClients, observed: ClientState) -> Iterator[Danger]:
     for name in sorted(desired.due_certificates.keys() & desired.revoked):
         text = f"the client {name} was revoked, and gets in again with a new certificate"
         yield Danger(Circumstance.LETS_IN, f"{text}; to keep it out, remove it from `clients`")
-    if not desired.auth:
-        return
-    for client in desired.cluster.clients:
+    for client in filter(desired.sets_login, desired.cluster.clients):
         if (account := desired.account(client)) is None:
             continue
         login_ends = any(

@@ -38,7 +38,7 @@ class ClientsPart(Part):
     def forecast(self, plan: Plan) -> Plan:
         """Plan the clients' steps that follow the task's own plan.
 
-        A problem with the clients must not hold up a repair. It is raised only if the task sets auth and is no rebuild.
+        A problem with the clients must not hold up a repair. It is raised only by `deploy` and a change of passwords.
         """
         session = self._session
         if self._update.admits:
@@ -53,7 +53,7 @@ class ClientsPart(Part):
             if changes_users and tokens.auth_seen_enabled(session) and not tokens.uses_simple_tokens(session):
                 clients_plan = clients_plan.then(_stale_tokens(session))
         except Problem as problem:
-            if self._update.sets_auth and not self._update.rebuilds:
+            if self._update.admits or self._update.new_passwords:
                 raise
             why = f"the clients' part cannot be planned now: {problem.what}"
             clients_plan = Plan("", notes=(why,), incomplete=True)
@@ -89,11 +89,18 @@ def change_passwords(session: Session, consent: Consent) -> Plan:
     """The operation of `rotate-certs --passwords`: all its work is the clients' part."""
     from .deliver import survey
 
-    desired, observed = survey(session, ClientUpdate(sets_auth=True))
-    if not (desired.auth and observed.accounts.enabled):
+    desired, observed = survey(session, ClientUpdate())
+    if observed.denied:
+        raise observed.denied
+    if not (desired.cluster.auth and observed.accounts.enabled):
         raise Refused.unchanged(
             f"the clients of {desired.cluster.name} have no passwords in use",
             "set `auth: true` in the inventory and run `deploy`; if that is done, see `health`",
+        )
+    if names := ", ".join(sorted(desired.unable_to_change_password(observed.accounts))):
+        raise Refused.unchanged(
+            f"not every host of {names} could get a new password: this folder differs from what is deployed",
+            "get the newer inventory, or apply this one with `deploy`; then run the task again",
         )
     note = "each client gets a new user with its new password; the old user is deleted once all its hosts are reloaded"
     return Plan(
@@ -142,9 +149,9 @@ def _finish(session: ConfirmedSession, update: ClientUpdate) -> Deliveries:
         ) from problem
 
 
-def _advise_finishing(update: ClientUpdate, *, lacks_users: bool = False) -> str:
-    needs_users = update.sets_auth or lacks_users
-    return f"run `{'deploy' if needs_users else 'rotate-certs'}`, which finishes the clients' part"
+def _advise_finishing(update: ClientUpdate, *, needs_deploy: bool = False) -> str:
+    needs_deploy |= update.sets_auth or update.new_passwords
+    return f"run `{'deploy' if needs_deploy else 'rotate-certs'}`, which finishes the clients' part"
 
 
 def _drop_updated_places(shown: Plan, behind: Iterable[Place]) -> Plan:
@@ -165,5 +172,5 @@ def _with_result(shown: Plan, due: Deliveries, update: ClientUpdate) -> Plan:
     newly_behind = {str(place): why for place, why in behind.items() if str(place) not in shown.left_out}
     notes = [f"{place} is left out: {why}" for place, why in newly_behind.items()]
     if behind:
-        notes.append(f"when that is fixed, {_advise_finishing(update, lacks_users=due.lacks_users)}")
+        notes.append(f"when that is fixed, {_advise_finishing(update, needs_deploy=due.needs_deploy)}")
     return shown.then(Plan("", notes=tuple(notes), left_out=tuple(newly_behind), incomplete=bool(behind)))

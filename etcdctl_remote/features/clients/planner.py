@@ -17,7 +17,7 @@ from ...plan.step import Stage, Step
 from ...values.finding import Finding
 from ..auth.changes import DISABLE, ENABLE, Change, plan_deletions, plan_grants, plan_password_end
 from .delivered import Delivered
-from .desired import DesiredClients, is_superseded, needs_password
+from .desired import DesiredClients, is_superseded
 from .files import CA, CERTIFICATE, CURRENT, ENDPOINTS, LOADED, PASSWORD, ClientFiles
 from .state import ClientState, Place, places_of
 from .steps import Reload, WriteClientFiles, WriteFolder
@@ -27,9 +27,12 @@ _NOT_YET = Finding(Failed.code, "does not have its new files yet")
 
 
 class UnusableFiles(enum.Enum):
-    """Why the files from this certificate store would not work for a client."""
+    """Why the files from this folder would not work for a client."""
 
     NO_CA_KEY = "it needs a certificate, but the CA's key is not on this computer; run `rotate-certs --ca` to get a new CA"
+    OTHER_COMMANDS = (
+        "its `reload` or `ready` is not the deployed one; run `deploy`, unless this inventory is old"
+    )
     NO_USER = "etcd does not accept its password from the certificate store; run `deploy` with `auth: true`"
     NO_LOGIN = "the certificate store lacks its password; restore the newer certs folder, or run `deploy` with `auth: true`"
 
@@ -40,8 +43,8 @@ class Deliveries:
 
     stages: Mapping[Place, Stage]
     left_out: Mapping[Place, Finding]
-    lacks_users: bool = False
-    """Whether a place is left out until a task that sets auth, such as `deploy`, creates its user."""
+    needs_deploy: bool = False
+    """Whether a place is left out until `deploy` creates its user, or applies its commands."""
 
     @property
     def behind(self) -> dict[Place, Finding]:
@@ -53,32 +56,40 @@ def access(desired: DesiredClients, observed: ClientState) -> list[Change]:
     """Plan the changes in etcd that lock no client out."""
     if desired.auth:
         return list(plan_grants(desired.accounts, observed.accounts))
+    if desired.new_logins:
+        renewed = map(desired.account, filter(desired.sets_login, desired.cluster.clients))
+        return list(plan_grants(filter(None, renewed), observed.accounts))
     return [DISABLE] if desired.auth is False and observed.accounts.enabled else []
 
 
 def deliveries(desired: DesiredClients, observed: ClientState) -> Deliveries:
     """Plan one stage for each place, so that a client is reloaded on one host at a time."""
     stages = {}
-    lacks_users = False
-    admitted = {client.name for client in desired.admitted_clients}
-    left_out = {place: why for place, why in observed.problems.items() if place.client in admitted}
+    needs_deploy = False
+    admitted = {place for client in desired.admitted_clients for place in places_of(client)}
+    left_out = {place: why for place, why in observed.problems.items() if place in admitted}
     for client in desired.admitted_clients:
-        files = desired.files(client)
         for place in places_of(client):
             if place not in observed.places:
                 continue
-            if lockout := _would_lock_out(desired, observed, client, observed.places[place]):
+            present = observed.places[place]
+            steps = tuple(_steps(client, place.host, desired.files(client, present), present))
+            lockout = _would_lock_out(desired, observed, client, present)
+            if steps and client.name in desired.held:
+                lockout = UnusableFiles.OTHER_COMMANDS
+            if lockout:
                 left_out[place] = Finding(Failed.code, lockout.value)
-                lacks_users |= lockout is UnusableFiles.NO_USER
-            elif steps := tuple(_steps(client, place.host, files, observed.places[place])):
+                needs_deploy |= lockout in (UnusableFiles.NO_USER, UnusableFiles.OTHER_COMMANDS)
+            elif steps:
                 stages[place] = Stage(f"Give {client.name} its files on {place.host}", steps)
-    return Deliveries(stages, left_out, lacks_users)
+    return Deliveries(stages, left_out, needs_deploy)
 
 
 def restrictions(desired: DesiredClients, observed: ClientState, behind: Collection[Place]) -> list[Change]:
     """Plan to delete what is no longer wanted, and to enable auth. Both wait for the clients that are `behind`."""
     accounts = observed.accounts
-    waiting = {place.client for place in behind}
+    unlisted = desired.deployed.unlisted if desired.deployed else ()
+    waiting = {place.client for place in (*behind, *unlisted)}
     password_ends = [
         plan_password_end(login)
         for name, login in desired.retired_logins.items()
@@ -116,7 +127,7 @@ def _obsolete_users(desired: DesiredClients, observed: ClientState, waiting: Col
         for user in accounts.our_users
         if auth.client_of(user) not in waiting and is_superseded(desired, accounts, user)
     ]
-    return [*of_former_nodes, *with_old_passwords]
+    return with_old_passwords if desired.like_for_like else [*of_former_nodes, *with_old_passwords]
 
 
 def _logins_in_use(desired: DesiredClients, observed: ClientState) -> Iterator[str]:
@@ -134,13 +145,14 @@ def _would_lock_out(
     key_lost = desired.generation and signers(desired.generation).client.key_lost and not desired.new_ca
     if client.name in desired.due_certificates and key_lost:
         return UnusableFiles.NO_CA_KEY
-    if desired.auth is not None or not needs_password(desired.cluster, client):
+    if desired.auth is not None or desired.sets_login(client):
         return None
     login = desired.logins.get(client.name)
     auth_enabled = observed.accounts.enabled
     if login and auth_enabled and login not in observed.accounts.logins:
         return UnusableFiles.NO_USER
-    if not login and PASSWORD in delivered.files and (auth_enabled or observed.admin is None):
+    had_password = PASSWORD in delivered.files and client.name not in desired.retired_logins
+    if not login and had_password and (auth_enabled or observed.admin is None):
         return UnusableFiles.NO_LOGIN
     return None
 

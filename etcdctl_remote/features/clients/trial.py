@@ -17,10 +17,10 @@ from .state import ClientState
 def try_access(session: Session, desired: DesiredClients, observed: ClientState, client: ClientSpec) -> str:
     """Say why no member accepts this client; empty if one does, or if the whole cluster is down.
 
-    While auth is off, etcd checks only the certificate. A denied user is a failure only if this task sets `auth: true`.
+    While auth is off, etcd checks only the certificate. A denied user is a failure only if this task sets that user.
     """
     caller = admin.Caller(desired.certificates[client.name].credential, desired.logins.get(client.name))
-    account = desired.account(client) if desired.auth else None
+    account = desired.account(client) if desired.sets_login(client) else None
     why = ""
     for node in observed.cluster_state.serving:
         try:

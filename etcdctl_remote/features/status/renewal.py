@@ -10,7 +10,7 @@ from ...engine.session.session import Session
 from ...errors import Problem
 from ...observed.certificates.on_node import NodeCertificates
 from ...observed.certificates.pem_files import parse_bundle
-from ...pki.clients.issued import for_listing
+from ...pki.clients.issued import for_listing, read_register
 from ...pki.generation import Generation
 from ...pki.inspect import Leaf
 from ...pki.profiles import Kind
@@ -69,7 +69,7 @@ def _client_leaves(cluster: ClusterSpec, generation: Generation | None, now: dat
         with suppress(Problem):
             return {
                 entry.name: entry.leaf
-                for entry in for_listing(root_of(cluster), revoked, now)
+                for entry in for_listing(read_register(root_of(cluster)), revoked, now)
                 if entry.from_inventory and entry.name in names and entry.leaf.serial not in revoked
             }
     return {}

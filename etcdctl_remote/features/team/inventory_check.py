@@ -17,6 +17,7 @@ from typing import get_args
 
 from ...desired.etcd.settings import at_release
 from ...desired.etcd.versions import parse_known
+from ...desired.inventory import delivery_keys
 from ...desired.inventory.model import ClientTls, ClusterSpec, Version
 from ...desired.inventory.summary import (
     HASHED,
@@ -66,7 +67,9 @@ class Revert:
         else:
             change = f"set to {self.applied}"
             here = f"has {self.our_value}" if self.our_value else "lacks it"
-        return f"`{self.key}` was {change} by {self.by}, but this inventory {here}"
+        client, field = delivery_keys.split(self.key)
+        written_key = f"clients.{client}.{field}" if client else self.key
+        return f"`{written_key}` was {change} by {self.by}, but this inventory {here}"
 
     @property
     def readmits_recipient(self) -> bool:
@@ -102,7 +105,7 @@ def applies(policy: TaskPolicy, key: str) -> bool:
         return policy.sets_recipients
     if key.startswith(SCHEDULE):
         return policy.sets_schedule
-    if section in ("auth", "clients"):
+    if section in ("auth", "clients", delivery_keys.SECTION):
         return policy.sets_auth
     if policy.clients and key == f"nodes.{policy.clients.leaving}":  # the node that this task removes
         return True
@@ -154,6 +157,8 @@ def _differences(cluster: ClusterSpec, applied: Mapping[str, InventoryEntry]) ->
         Revert(key, our_values.get(key, ""), entry.value, entry.by, is_certain=entry.earlier is not None)
         for key, entry in sorted(applied.items())
         if entry.by and entry.value != our_values.get(key, "") and not leaves_as_it_is(our_values, key)
+        if not delivery_keys.split(key)[0]
+        or (entry.value and key in our_values)  # `clients.NAME` says the rest
     ]
     if not differences:
         return []
@@ -260,7 +265,8 @@ def warn_or_refuse(session: Session, policy: TaskPolicy, reverts: Sequence[Rever
 
 def _danger_code(policy: TaskPolicy, revert: Revert) -> Circumstance | None:
     """Only `deploy` and the rebuilds bring something back unasked: `add-node` and `upgrade` are run for that."""
-    if revert.changes_access or (revert.removes_node and policy.converges):
+    changes_hosts = delivery_keys.split(revert.key)[1] == delivery_keys.HOSTS
+    if revert.changes_access or changes_hosts or (revert.removes_node and policy.converges):
         return Circumstance.REVERTS_ACCESS
     return Circumstance.BRINGS_BACK if revert.brings_back and policy.sets_auth else None
 

@@ -130,6 +130,8 @@ class Survey:
     within: timedelta | None = None
     """How long before its end a certificate counts as expiring; None for the last third of its life."""
     applications: tuple[Issued, ...] = ()
+    register: tuple[Issued, ...] = ()
+    """All certificates that were issued to applications, oldest first. Only the `applications` get rows."""
     hints: Mapping[str, str] = field(default_factory=dict)
     """What to do about hosts that could not be checked, if known."""
 

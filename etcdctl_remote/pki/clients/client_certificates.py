@@ -3,8 +3,9 @@
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from datetime import datetime
+from typing import cast
 
-from ...desired.inventory.model import ClientSpec, ClusterSpec
+from ...desired.inventory.model import ClientSpec, ClusterSpec, KeyType
 from ...values.finding import Finding
 from ...values.fix import run
 from ..csr import new_credential
@@ -53,7 +54,7 @@ def due_for_renewal(
 
     def renewal_reason(client: ClientSpec) -> str:
         entry = present.get(client.name)
-        profile = _application(cluster, client).profile
+        profile = _application(cluster, client, entry if criteria.like_for_like else None).profile
         if entry is None or generation is None:
             return "new"
         if entry.leaf.serial in generation.revocations.serials:
@@ -67,11 +68,20 @@ def due_for_renewal(
 
 
 def issue(
-    store: Store, cluster: ClusterSpec, generation: Generation, clients: Iterable[ClientSpec], now: datetime
+    store: Store,
+    cluster: ClusterSpec,
+    generation: Generation,
+    clients: Iterable[ClientSpec],
+    now: datetime,
+    *,
+    like: Mapping[str, Issued] = frozendict(),
 ) -> None:
-    """Sign a certificate for each client, and enter it in the register. An external CA gets all requests at once."""
+    """Sign a certificate for each client, and enter it in the register. An external CA gets all requests at once.
+
+    A client in `like` keeps the key type of that certificate.
+    """
     signer = signers(generation).client
-    applications = [_application(cluster, client) for client in clients]
+    applications = [_application(cluster, client, like.get(client.name)) for client in clients]
     requests = [Request(app.name, "application", app.profile, signer) for app in applications]
     external = store.request_signatures(cluster, requests, now) if signer.is_external and requests else {}
     for app, request in zip(applications, requests, strict=True):
@@ -112,7 +122,7 @@ def departure_notes(entries: Iterable[Issued]) -> Iterator[Finding]:
         yield Finding("keys-still-work", problem, run("certs.revoke", name=name))
 
 
-def _application(cluster: ClusterSpec, client: ClientSpec) -> Application:
+def _application(cluster: ClusterSpec, client: ClientSpec, like: Issued | None) -> Application:
     """Describe a client's certificate.
 
     The common name is the client's name, also for an API server, because etcd takes it as the user name.
@@ -120,4 +130,5 @@ def _application(cluster: ClusterSpec, client: ClientSpec) -> Application:
     kind = client.kind if client.kind in KINDS else ""
     default = parse_application(cluster, IssueOptions(client.name, kind))
     common_name = "" if client.uses_gateway else client.name  # the JSON gateway refuses a common name
-    return replace(default, profile=replace(default.profile, common_name=common_name))
+    key = cast(KeyType, like.leaf.key_type) if like else default.profile.key
+    return replace(default, profile=replace(default.profile, common_name=common_name, key=key))

@@ -6,7 +6,7 @@ An entry is written once and never changed. So revocations are kept elsewhere: i
 """
 
 import json
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
@@ -122,9 +122,8 @@ def entry_files(entry: Issued) -> Mapping[str, bytes]:
     return files if entry.key_pem is None else files | {f"{entry.name}.key": entry.key_pem.reveal}
 
 
-def for_listing(root: Path, revoked: Collection[str], now: datetime) -> tuple[Issued, ...]:
+def for_listing(register: Sequence[Issued], revoked: Collection[str], now: datetime) -> tuple[Issued, ...]:
     """Return each application's newest unrevoked certificate, and revoked ones until they expire; by name."""
-    register = read_register(root)
     # The inventory's clients never get a certificate that was carried over.
     in_use = [entry for entry in register if not (entry.from_inventory and entry.carried_over)]
     newest = {entry.name: entry for entry in in_use if entry.leaf.serial not in revoked}

@@ -85,8 +85,8 @@ def _run(
         if unfinished:
             yield VerificationPart(unfinished)
         if managed and policy.clients:
-            yield EndpointChange(session)
-            yield ClientsPart(session, _with_renewal(session, policy, policy.clients))
+            yield EndpointChange(session, ClientUpdate(new_commands=policy.sets_auth))
+            yield ClientsPart(session, _client_update(session, policy, policy.clients))
         if managed and not (policy.clients or policy.writes_units):
             yield LastEndpoint(session)
         if managed and policy.keeps_schedule:
@@ -121,8 +121,11 @@ def _run(
         raise
 
 
-def _with_renewal(session: Session, policy: TaskPolicy, update: ClientUpdate) -> ClientUpdate:
-    return replace(update, to_renew=choose_renewal(session).due) if policy.converges else update
+def _client_update(session: Session, policy: TaskPolicy, update: ClientUpdate) -> ClientUpdate:
+    if policy.converges:
+        return replace(update, to_renew=choose_renewal(session).due)
+    may_move_members = policy.writes_units or policy.changes_members or policy.ends_rebuild
+    return replace(update, keeps_members=not may_move_members)
 
 
 def _without_record(session: Session) -> Session:

@@ -33,6 +33,7 @@ def test_routine_work_on_a_sound_cluster_needs_no_code(terminal):
 def test_a_lockout_is_listed_by_a_dry_run_refused_to_a_script_and_run_with_the_printed_flags(terminal):
     line = "rotate-certs --passwords"
     terminal.edit(", reload: systemctl reload patroni", "")
+    terminal.must("deploy")
     steps_before = list(terminal.world.done)
 
     assert terminal.run_as_script(f"{line} -n -o json").json()["allow"] == ["locks-out"]

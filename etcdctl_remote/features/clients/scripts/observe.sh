@@ -34,7 +34,7 @@ describe_files() {
     stat -c '%n %a %U %G' -- *
     section sums
     sha256sum -- *
-    for name in source endpoints ca.crt client.crt; do
+    for name in source endpoints ca.crt client.crt prometheus.yml targets.json alerts.yml; do
       section "$name"
       head -c 262144 -- "$name" | base64 -w0
     done

@@ -168,7 +168,7 @@ def test_certificate_signed_by_an_intermediate_is_listed_as_ok(
         create_store(spec)
     issue_certificate(spec)
     now = datetime.now(UTC)
-    applications = for_listing(store_root(spec), revoked=(), now=now)
+    applications = for_listing(read_register(store_root(spec)), revoked=(), now=now)
     # The application's row is the last of the report.
     *_, row = judge(
         Survey(
