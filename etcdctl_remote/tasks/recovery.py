@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     key="restore only this key; can be repeated",
     namespace="restore only this Kubernetes namespace, with the objects in it",
     revision="take those keys from the cluster's own history at this revision, instead of a backup",
-    overwrite="also put back those keys that have another value now (default: only create missing ones)",
+    overwrite="also put back those keys that have another value now; needs --from or --revision",
 )
 def restore(
     context: Context,
@@ -56,8 +56,9 @@ def restore(
     """Restore some keys, or the whole cluster.
 
     With --prefix, --key or --namespace, it creates the keys that are missing.
-    Without --from and --revision, it takes them from just before their deletion,
-    or else from a backup. No member stops, and all other keys stay. Kubernetes'
+    Without --from and --revision, it undoes the last deletion of each prefix or
+    key, from etcd's history or from a backup. If you may mean another deletion,
+    it lists the choices. No member stops, and all other keys stay. Kubernetes'
     objects come back in order, and are checked again after 30 s.
 
     Otherwise, the cluster loses everything written after the backup. Works
@@ -81,6 +82,8 @@ def restore(
         for mistake, applies in mistakes.items():
             if applies:
                 raise UsageError(mistake, f"for example {example}")
+        if overwrite and not (from_ or revision):
+            raise _overwrite_needs_source(prefix=prefix, key=key, namespace=namespace)
         keys = _namespace_keys(namespace[0]) if namespace else _selection(prefix, key)
         use = _use(prefix=prefix, key=key, namespace=namespace, overwrite=overwrite, foreign=foreign)
         selection = {"prefix": prefix, "key": key, "namespace": namespace}
@@ -102,6 +105,16 @@ def restore(
             "for deleted keys, give --prefix, --key or --namespace. To replace all data, give --from latest, --from FILE "
             "or --from sftp://…; to undo the last restore, give --undo",
         )
+
+
+def _overwrite_needs_source(**selection: list[str]) -> UsageError:
+    """Only a deletion shows which revision is meant. Nothing shows which change of a value was the mistake."""
+    from_backup = TaskCall.of("restore", from_="latest", **selection, overwrite=True)
+    return UsageError(
+        "--overwrite needs --from or --revision: the task cannot know which of the old values you mean",
+        f"for the values of the last backup, run `{from_backup}`. For a key's previous value, give `--key`, and as "
+        "`--revision` one less than the key's `mod_revision`, which etcdctl shows with `get KEY -w json`",
+    )
 
 
 def _use(**flags: bool | list[str]) -> BackupUse:
@@ -162,6 +175,7 @@ def _restore_keys(
     overwrite: bool,
 ) -> None:
     """Restore some keys. `source` names a backup, or is a revision in the cluster's own history; with 0 the task chooses."""
+    from ..features.backups.fetch import LATEST
     from ..features.backups.fetch_from_host import local_snapshot
     from ..features.recovery.key_source import KeyRequest
     from ..features.recovery.restore_keys import describe_success, restore_keys
@@ -179,7 +193,9 @@ def _restore_keys(
             if isinstance(chosen, int):
                 return restore_keys(session, consent, KeyRequest(keys, chosen, overwrite))
             snapshot = local_snapshot(session, chosen, dry_run=consent.dry_run)
-            return restore_keys(session, consent, KeyRequest(keys, snapshot, overwrite))
+            return restore_keys(
+                session, consent, KeyRequest(keys, snapshot, overwrite), named=source != LATEST
+            )
 
         if isinstance(chosen, int):
             name = f"revision {chosen}" if chosen else "before the deletion"

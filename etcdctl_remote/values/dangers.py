@@ -50,6 +50,7 @@ class Circumstance(StrEnum):
     REVERTS_ACCESS = "reverts-access"
     REVISIONS_GO_BACK = "revisions-go-back"
     SERVES_ALONE = "serves-alone"
+    SEVERAL_DELETIONS = "several-deletions"
     STALE_LEADER = "stale-leader"
     STARTS_EMPTY = "starts-empty"
     UNKNOWN_ENCRYPTION_KEY = "unknown-encryption-key"

@@ -143,7 +143,8 @@ def test_deletions_are_found_in_a_snapshot_and_the_revision_before_each_has_its_
         etcd.etcdctl("del", "/c")
 
         revisions = Revisions(save_snapshot(etcd, tmp_path / "history.db"))
-        at_once, series = find_deletions(revisions, are_apart=lambda earlier, later: False)
+        everything = Selection((b"/",))
+        at_once, series = find_deletions(revisions, [everything], lambda earlier, later: False)[everything]
         assert (revisions.compacted, at_once.before, at_once.size, series.size) == (start, start, 3, 2)
         assert sorted(read(connect, at_once.before)) == [b"/a/1", b"/a/2", b"/a/3", b"/b", b"/c"]
         assert values(read(connect, series.before).values()) == {b"/b": b"2", b"/c": b"1"}

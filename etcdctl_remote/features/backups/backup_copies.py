@@ -1,7 +1,7 @@
 """List and fetch the backups that a recovery may use: in the inventory's locations, and from the hosts' own timers."""
 
-from collections.abc import Collection, Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from itertools import islice
 from pathlib import Path
@@ -32,8 +32,23 @@ MAX_BASES_TRIED = 3
 """How many backups are tried as the base for a log, if the newest cannot be fetched."""
 
 
-def list_backups(session: Session, state: ClusterState, recent: int = RECENT_BACKUPS) -> list[DataCopy]:
-    return [*_stored_backups(session, recent), *_timer_copies(session, state, recent)]
+@dataclass(frozen=True)
+class BackupSurvey:
+    copies: Sequence[DataCopy]
+    unread: Mapping[str, str]
+    """The locations and hosts that gave no list, and why."""
+    empty: Sequence[str] = ()
+    """The locations that have no file at all."""
+
+
+def survey_backups(session: Session, state: ClusterState, recent: int = RECENT_BACKUPS) -> BackupSurvey:
+    stored = _stored_backups(session, recent)
+    timers = _timer_copies(session, state, recent)
+    return BackupSurvey([*stored.copies, *timers.copies], {**stored.unread, **timers.unread}, stored.empty)
+
+
+def list_backups(session: Session, state: ClusterState) -> list[DataCopy]:
+    return list(survey_backups(session, state).copies)
 
 
 def name_of_latest(cluster: ClusterSpec) -> str:
@@ -92,23 +107,30 @@ def store_of_one_backup(session: Session, timer: TimerFolder, node: str, name: s
     return replace(timer, files=files)
 
 
-def _stored_backups(session: Session, recent: int) -> list[DataCopy]:
+def _stored_backups(session: Session, recent: int) -> BackupSurvey:
     """Read the recent backups of all locations, the newest first. If two have a backup, the first location wins."""
     cluster = session.cluster
     provenance = read_provenance(cluster)
     backups: dict[str, Manifest] = {}
     files: set[str] = set()
+    unread = {}
+    empty = []
     for place in cluster.backup.to:
         try:
             store = open_backup_store(place, cluster.source, session.ui.password)
             for manifest in islice(read_backwards(store, cluster.name, provenance), recent):
                 backups.setdefault(manifest.name, manifest)
-            files.update(store.sizes())
+            sizes = store.sizes()
+            files.update(sizes)
+            if not sizes:
+                empty.append(store.url)
         except Problem as problem:
+            unread["a location"] = problem.what
             session.ui.tell(f"a location may have newer backups, but cannot be read: {problem.what}")
     not_in_future = (manifest for manifest in backups.values() if not manifest.ahead(datetime.now(UTC)))
     newest_first = sorted(not_in_future, key=lambda manifest: manifest.taken_at, reverse=True)
-    return list(_with_marks([copy_of_backup(manifest) for manifest in newest_first], files))
+    copies = _with_marks([copy_of_backup(manifest) for manifest in newest_first], files)
+    return BackupSurvey(list(copies), unread, empty)
 
 
 def _with_marks(copies: Sequence[DataCopy], files: Collection[str]) -> Iterator[DataCopy]:
@@ -160,14 +182,18 @@ def _lacks_only_quorum(manifest: Manifest) -> bool:
     return manifest.drilled and not manifest.is_side and bool(agreement and agreement.lacks_only_quorum)
 
 
-def _timer_copies(session: Session, state: ClusterState, recent: int) -> Iterator[DataCopy]:
+def _timer_copies(session: Session, state: ClusterState, recent: int) -> BackupSurvey:
     """List the recent backups that the hosts have taken on their own."""
     cluster = session.cluster
     scheduled = session.fleet.among([name for name, host in state.hosts.items() if host.has_backup_timer])
     reports, problems = scheduled.ask_all(lambda host: read_node_schedule(cluster, host), "list backups")
     for name, problem in problems.items():
         session.ui.tell(f"{name} may have newer backups, but they cannot be listed: {problem.what}")
-    for name, report in reports.items():
-        for manifest in report.backups[-recent:]:
-            if manifest.cluster == cluster.name:
-                yield copy_of_timer(name, manifest)
+    copies = [
+        copy_of_timer(name, manifest)
+        for name, report in reports.items()
+        for manifest in report.backups[-recent:]
+        if manifest.cluster == cluster.name
+    ]
+    absent = session.unreachable if scheduled.hosts else {}  # all hosts have the same schedule
+    return BackupSurvey(copies, {name: problem.what for name, problem in {**absent, **problems}.items()})

@@ -7,6 +7,10 @@ etcd records neither who deleted a key, nor when. So a *deletion* is recognised 
 - All that happens to a namespace of Kubernetes once it is terminating.
 
 Only *lasting* keys count. Those with a lease, and what Kubernetes' controllers make and remove, go all the time.
+
+The last deletion is the one to undo. Each earlier one whose keys are still missing is its *rival*: a routine deletion may
+have followed the mistake, or a write may have cut one loop in two. Only a deletion that took all keys outweighs one that
+is far smaller, and long past.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -16,57 +20,100 @@ from itertools import groupby
 from ...etcd.files.revisions import Revision
 from ...observed.data.keys import KeyValue
 from ...values.quantities import pluralize
+from .key_source import Wanted
 from .kubernetes.controllers import is_left_to_controllers
 from .kubernetes.objects import read_object
 from .kubernetes.places import NAMESPACE_FOLDERS, place_of
 
 MAX_GAP = 10
 """How many revisions apart two steps of a series may be."""
+FEW_WRITES = 100
+"""Deletions that are no more revisions apart may be one mistake."""
+FAR_SMALLER = 10
+"""By what factor a deletion is smaller than one that outweighs it."""
+MAX_RIVALS_LISTED = 5
+
+AreApart = Callable[[int, int], bool]
+"""Says whether time has passed between two revisions."""
 
 
 @dataclass
 class Deletion:
     first: int
     last: int
-    """Its first and its last revision."""
+    """Its first and its last revision. If only a backup shows it, it lies somewhere between them."""
     size: int = 0
     """How many keys it has deleted."""
-    missing: int = 0
-    """How many of them nobody has written since."""
+    missing: set[bytes] = field(default_factory=set)
+    """Those of them that nobody has written since."""
+    took_all: bool = False
+    """Whether it left none of the keys."""
+    is_series: bool = False
+    backup: str = ""
+    """The backup that has its keys; empty if the cluster's history has them."""
 
     @property
     def before(self) -> int:
         """The last revision that has all its keys."""
         return self.first - 1
 
+    @property
+    def source(self) -> str | int:
+        return self.backup or self.before
+
     def __str__(self) -> str:
-        when = (
-            f"revision {self.first}" if self.first == self.last else f"revisions {self.first} to {self.last}"
-        )
-        return f"{pluralize(self.size, 'key')} in {when}"
+        keys = pluralize(self.size, "key")
+        if self.backup:
+            return f"{keys} after {self.backup}"
+        if self.first == self.last:
+            return f"{keys} in revision {self.first}"
+        return f"{keys} in revisions {self.first} to {self.last}"
 
 
-def find_deletions(writes: Iterable[Revision], are_apart: Callable[[int, int], bool]) -> list[Deletion]:
-    """List the deletions among these writes, oldest first. `are_apart` says if time has passed between two revisions."""
-    finder = _Finder(are_apart)
-    for number, of_revision in groupby(writes, key=lambda write: write.number):
-        finder.add(number, of_revision)
-    return finder.deletions
+def find_deletions(
+    writes: Iterable[Revision], parts: Iterable[Wanted], are_apart: AreApart
+) -> dict[Wanted, list[Deletion]]:
+    """List the deletions of each part of the keys, oldest first. What happens to other keys does not concern a part."""
+    finders = {part: _Finder(are_apart) for part in parts}
+    for number, group in groupby(writes, key=lambda write: write.number):
+        of_revision = list(group)
+        for part, finder in finders.items():
+            finder.add(number, (write for write in of_revision if write.key in part))
+    return {part: finder.deletions for part, finder in finders.items()}
 
 
 def likely_deletions(oldest_first: Sequence[Deletion]) -> list[Deletion]:
-    """Return the last deletion, and then the earlier ones whose loss is more than half as large, the largest first.
+    """Return the last deletion and its largest rivals, the newest first.
 
     The last one counts even if its keys are back. Otherwise each further run would undo an older deletion.
     """
+    if not oldest_first:
+        return []
     *earlier, last = oldest_first
-    rivals = (deletion for deletion in earlier if is_rival(deletion.missing, last.size))
-    return [last, *sorted(rivals, key=lambda deletion: deletion.missing, reverse=True)]
+    still_missing = _join_series(deletion for deletion in earlier if deletion.missing)
+    rivals = [deletion for deletion in still_missing if not _outweighs(last, deletion)]
+    # Among equals the oldest stay: a slow loop is many deletions, and only its first has all keys.
+    largest = sorted(rivals, key=lambda deletion: len(deletion.missing), reverse=True)[:MAX_RIVALS_LISTED]
+    return [last, *sorted(largest, key=lambda deletion: deletion.first, reverse=True)]
 
 
-def is_rival(missing: int, size_of_last: int) -> bool:
-    """Whether an earlier deletion, of which so many keys are missing, is as likely meant as the last one."""
-    return 2 * missing > size_of_last
+def _outweighs(last: Deletion, earlier: Deletion) -> bool:
+    is_long_past = last.first - earlier.last > FEW_WRITES
+    return last.took_all and is_long_past and FAR_SMALLER * len(earlier.missing) <= last.size
+
+
+def _join_series(oldest_first: Iterable[Deletion]) -> list[Deletion]:
+    """Make one choice of series that only a few writes divide."""
+    joined: list[Deletion] = []
+    for deletion in oldest_first:
+        run = joined[-1] if joined else None
+        if run and run.is_series and deletion.is_series and deletion.first - run.last <= FEW_WRITES:
+            run.last = deletion.last
+            run.size += deletion.size
+            run.missing |= deletion.missing
+        else:
+            joined.append(replace(deletion, missing=set(deletion.missing)))
+    return joined
 
 
 def is_lasting(entry: KeyValue) -> bool:
@@ -76,7 +123,7 @@ def is_lasting(entry: KeyValue) -> bool:
 
 @dataclass
 class _Finder:
-    are_apart: Callable[[int, int], bool]
+    are_apart: AreApart
     deletions: list[Deletion] = field(default_factory=list)
     lasting: set[bytes] = field(default_factory=set)
     """The lasting keys that exist."""
@@ -97,7 +144,8 @@ class _Finder:
                 deletion = shared = shared or self._continue_or_begin(number, deleted)
             deletion.last = number
             deletion.size += 1
-            deletion.missing += 1
+            deletion.missing.add(write.key)
+            deletion.took_all = not self.lasting
             self.gone[write.key] = deletion
             if not write.deleted:
                 self.terminated[write.key] = deletion
@@ -115,7 +163,7 @@ class _Finder:
             return not is_routine and write.key not in self.gone
         self.terminated.pop(write.key, None)
         if deletion := self.gone.pop(write.key, None):
-            deletion.missing -= 1
+            deletion.missing.discard(write.key)
         if not is_routine:
             self.lasting.add(write.key)
             self.series = None  # the revision before the series lacks this write
@@ -130,7 +178,7 @@ class _Finder:
         series = self.series if is_step else None
         if series and number - series.last <= MAX_GAP and not self.are_apart(series.last, number):
             return series
-        deletion = Deletion(number, number)
+        deletion = Deletion(number, number, is_series=is_step)
         self.deletions.append(deletion)
         self.series = deletion if is_step else None
         return deletion

@@ -10,15 +10,13 @@ from ...values import untrusted
 from ...values.dangers import Circumstance, Danger, Purpose
 from ...values.quantities import pluralize
 from ..backups.fetch import FetchedBackup
-from .key_source import KeyRequest, has_same_value
+from .key_source import KeyRequest, has_same_value, list_keys
 from .kubernetes import order
 from .kubernetes.live import LiveObjects
 from .kubernetes.naming import join_limited
 from .kubernetes.objects import Objects
 from .kubernetes.places import NamespaceKeys
 from .kubernetes.review import NamespaceReview, review_keys
-
-MAX_KEYS_SHOWN = 100
 
 
 @dataclass(frozen=True)
@@ -38,9 +36,12 @@ class KeyPlanner:
         wanted = self.request.wanted
         plan = self._of_keys() if isinstance(wanted, Selection) else self._of_namespace(wanted)
         plan = replace(plan, notes=(*self.request.reasons, *plan.notes))
-        source = self.request.source
-        plan = plan.with_notes(source.notes if isinstance(source, FetchedBackup) else ())
+        plan = plan.with_notes(note for backup in self._backups for note in backup.notes)
         return plan.with_dangers(self._dangers(plan) if plan else ())  # a plan without steps is false
+
+    @property
+    def _backups(self) -> list[FetchedBackup]:
+        return [source for source in self.request.sources if isinstance(source, FetchedBackup)]
 
     def _of_keys(self) -> Plan:
         changed = self._changed_keys()  # missing, or with another value
@@ -102,7 +103,8 @@ class KeyPlanner:
 
     def _left_out_notes(self, changed: Collection[bytes], differing: Collection[bytes]) -> Iterator[str]:
         if differing and not self.request.overwrite:
-            yield f"keys with another value are kept, unless you add `--overwrite`: {list_keys(differing)}"
+            flags = self.request.overwrite_flags
+            yield f"keys with another value are kept, unless you add {flags}: {list_keys(differing)}"
         if leased := list(filter(self._is_leased, changed)):
             yield f"keys with a lease are left out, since their owner must write them: {list_keys(leased)}"
         if risky := [key for key in changed if key in self.patroni_keys]:
@@ -113,16 +115,10 @@ class KeyPlanner:
             yield Danger(
                 Purpose.LOSES_WRITES, f"the present value of {pluralize(len(overwritten), 'key')} is replaced"
             )
-        source = self.request.source
-        if isinstance(source, FetchedBackup) and source.unproven:
-            yield Danger(Circumstance.UNVERIFIED_BACKUP, source.unproven)
+        for backup in self._backups:
+            if backup.unproven:
+                yield Danger(Circumstance.UNVERIFIED_BACKUP, backup.unproven)
 
 
 def keys_written_by(plan: Plan) -> Keys:
     return {entry.key: entry for step in plan.steps if isinstance(step, WriteKeys) for entry in step.keys}
-
-
-def list_keys(names: Collection[bytes]) -> str:
-    hidden = len(names) - MAX_KEYS_SHOWN
-    more = f" and {hidden} more, which a longer prefix shows" if hidden > 0 else ""
-    return " ".join(map(untrusted.key, sorted(names)[:MAX_KEYS_SHOWN])) + more

@@ -1,6 +1,6 @@
 """Read the keys that a restore may write, from a backup or from the cluster's history, and those that a member has now."""
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
 from hashlib import sha256
@@ -15,7 +15,7 @@ from ...observed.data.keys import Keys, KeyValue, Selection
 from ...plan.step import Note
 from ...values import untrusted
 from ...values.ending import Ending
-from ...values.quantities import size
+from ...values.quantities import join_words, size
 from ..auth import admin
 from ..backups.fetch import FetchedBackup
 from .kubernetes.live import LiveObjects
@@ -33,6 +33,10 @@ _REVISION_ERRORS = {
     "required revision is a future revision": "has not been reached yet",
 }
 
+MAX_KEYS_SHOWN = 100
+
+Wanted = Selection | NamespaceKeys
+
 
 class TooManyKeys(Refused):
     """The keys do not fit into the memory of one run."""
@@ -42,10 +46,12 @@ class TooManyKeys(Refused):
 class KeyRequest:
     """Which keys, and from where: a backup, or a revision."""
 
-    wanted: Selection | NamespaceKeys
+    wanted: Wanted
     source: FetchedBackup | int
     """0 if the task is to choose it."""
     overwrite: bool = False
+    further_sources: tuple[FetchedBackup | int, ...] = ()
+    """If the task has chosen other sources for some of the keys."""
     may_be_foreign: bool = False
     """Whether another Kubernetes cluster may have written the source. This is known once the source is read."""
     resumes: bool = False
@@ -54,10 +60,27 @@ class KeyRequest:
     """The plan's notes on a source that the task has chosen."""
 
     @property
-    def origin(self) -> str:
-        return f"revision {self.source}" if isinstance(self.source, int) else self.source.name
+    def sources(self) -> tuple[FetchedBackup | int, ...]:
+        return self.source, *self.further_sources
 
-    def command(self, source: str | int) -> str:
+    @property
+    def origin(self) -> str:
+        return join_words(
+            [f"revision {each}" if isinstance(each, int) else each.name for each in self.sources]
+        )
+
+    @property
+    def overwrite_flags(self) -> str:
+        """The flags, in backticks, with which the same command also puts back the keys that have another value."""
+        if not self.reasons:
+            return "`--overwrite`"
+        if self.further_sources:
+            return "`--overwrite`, and `--from` or `--revision`"
+        if isinstance(self.source, int):
+            return f"`--overwrite --revision {self.source}`"
+        return f"`--overwrite --from {self.source.name}`"
+
+    def command(self, source: str | int = 0) -> str:
         """Return the same command for this backup or revision, in backticks."""
         wanted = self.wanted
         if isinstance(wanted, Selection):
@@ -67,6 +90,33 @@ class KeyRequest:
         origin = {"revision" if isinstance(source, int) else "from": source}
         foreign = "from" in origin and isinstance(self.source, FetchedBackup) and self.source.foreign
         return f"`{Ending.of('restore', **origin, **selection, foreign=foreign, overwrite=self.overwrite)}`"
+
+
+def parts_of(wanted: Wanted) -> list[Wanted]:
+    """Divide the wanted keys as the command line does: into each prefix and each key."""
+    if not isinstance(wanted, Selection):
+        return [wanted]
+    prefixes = (Selection(prefixes=(prefix,)) for prefix in wanted.prefixes)
+    keys = (Selection(keys=(key,)) for key in wanted.keys)
+    return list(dict.fromkeys((*prefixes, *keys)))
+
+
+def joined(parts: Sequence[Wanted]) -> Wanted:
+    """Put some parts of one request together again."""
+    selections = [part for part in parts if isinstance(part, Selection)]
+    prefixes = tuple(prefix for part in selections for prefix in part.prefixes)
+    keys = tuple(key for part in selections for key in part.keys)
+    return Selection(prefixes, keys) if selections else parts[0]
+
+
+def describe_wanted(wanted: Wanted) -> str:
+    return list_keys((*wanted.prefixes, *wanted.keys) if isinstance(wanted, Selection) else [wanted.name])
+
+
+def list_keys(names: Collection[bytes]) -> str:
+    hidden = len(names) - MAX_KEYS_SHOWN
+    more = f" and {hidden} more, which a longer prefix shows" if hidden > 0 else ""
+    return " ".join(map(untrusted.key, sorted(names)[:MAX_KEYS_SHOWN])) + more
 
 
 def _as_typed(names: Iterable[bytes]) -> list[str]:
@@ -133,7 +183,7 @@ def _of_kubernetes(objects: Objects) -> Objects:
     return {key: obj for key, obj in objects.items() if obj.kind or obj.encryption_key}
 
 
-def _read_revision(member: KeyReader, revision: int, wanted: Selection | NamespaceKeys) -> FormerKeys:
+def _read_revision(member: KeyReader, revision: int, wanted: Wanted) -> FormerKeys:
     if isinstance(wanted, Selection):
         return FormerKeys(collect(member.read(wanted, revision)), wanted)
     selection = _ranges_of(key for key in member.names(Selection(ROOTS), revision) if key in wanted)
@@ -142,7 +192,7 @@ def _read_revision(member: KeyReader, revision: int, wanted: Selection | Namespa
     return FormerKeys(entries, selection, namespaces=namespaces)
 
 
-def _read_backup(path: Path, wanted: Selection | NamespaceKeys) -> FormerKeys:
+def _read_backup(path: Path, wanted: Wanted) -> FormerKeys:
     in_backup = keys_in_backup(path, lambda key: key in wanted or key.startswith(NAMESPACE_FOLDERS))
     all_entries = collect(in_backup, _advice_if_too_large(wanted))
     entries = {key: entry for key, entry in all_entries.items() if key in wanted}
@@ -172,7 +222,7 @@ def keys_in_backup(path: Path, is_wanted: Callable[[bytes], bool]) -> Iterator[K
             yield KeyValue(entry.key, *entry.content())
 
 
-def _advice_if_too_large(wanted: Selection | NamespaceKeys) -> str:
+def _advice_if_too_large(wanted: Wanted) -> str:
     if isinstance(wanted, Selection):
         return _LONGER_PREFIXES
     name = untrusted.key(wanted.name)

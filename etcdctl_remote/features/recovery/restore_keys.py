@@ -4,6 +4,7 @@ Dangers, and what is done about them:
 
 - A client may write a key after the plan was made. Each write is a transaction that then fails.
 - Keys that were deleted on purpose could come back. Unless a source is named, only the last deletion is undone.
+- The operator may mean another deletion. Such a guess is a danger.
 - A newer value is lost if it is replaced. That needs `overwrite`, and a confirmation with the cluster's name.
 - A key with a lease, such as a lock, would come back without it and never expire. It is left out.
 - An old key of Patroni's, such as a request for a switchover, could change PostgreSQL's primary. It is left out.
@@ -32,12 +33,24 @@ from ...observed.state import ClusterState
 from ...plan.step import Note, Plan
 from ...plan.steps.keys import WriteKeys, WriteResults
 from ...values.codes import Coded
+from ...values.dangers import circumstances
 from ...values.quantities import size
 from ..backups.fetch import FetchedBackup
 from ..patroni.patroni import read_scopes
 from .backup_checks import refuse_other_cluster
-from .key_plan import KeyPlanner, keys_written_by, list_keys
-from .key_source import FormerKeys, KeyReader, KeyRequest, bytes_needed, digests, has_same_value, read_former
+from .key_backups import KeyBackups
+from .key_plan import KeyPlanner, keys_written_by
+from .key_source import (
+    FormerKeys,
+    KeyReader,
+    KeyRequest,
+    bytes_needed,
+    describe_wanted,
+    digests,
+    has_same_value,
+    list_keys,
+    parts_of,
+)
 from .kubernetes.naming import Naming
 from .kubernetes.places import NamespaceKeys
 from .kubernetes.second_look import WAIT, SecondLook
@@ -47,7 +60,8 @@ from .kubernetes.source_checks import (
     describe_missing_namespace,
     find_origin,
 )
-from .source_search import Source, SourceSearch
+from .source_advice import advise_other_sources
+from .source_choice import SourceChoice, choose_sources, take_source
 
 _CHOOSES_ITSELF = Note.fact(
     "without `--from` and `--revision`, the task looks for the last deletion of these keys"
@@ -55,20 +69,32 @@ _CHOOSES_ITSELF = Note.fact(
 
 
 def restore_keys(
-    session: Session, consent: Consent, request: KeyRequest, sleep: Callable[[float], None] = time.sleep
+    session: Session,
+    consent: Consent,
+    request: KeyRequest,
+    sleep: Callable[[float], None] = time.sleep,
+    *,
+    named: bool = True,
 ) -> Plan:
-    """Create the wanted keys that are missing; with `overwrite`, also put back those that differ."""
+    """Create the wanted keys that are missing; with `overwrite`, also put back those that differ.
+
+    A backup is `named` unless the operator asked for `latest`.
+    """
     cluster = require_addresses(session.cluster)
     if isinstance(request.source, FetchedBackup):
         refuse_other_cluster(cluster, request.source)
     state = observe_members(session)
     member = KeyReader(session, state.leader if state.leader in state.serving else min(state.serving))
-    request, former = _read_source(request, member, state)
-    if isinstance(request.source, int):
-        _refuse_disputed(session, request.source, former, set(state.serving) - {member.node})
+    with work_folder() as folder:
+        backups = KeyBackups(request, member, state, folder)
+        choice = take_source(backups, named=named) if request.source else choose_sources(backups)
+    former = choice.former
+    for each, its_keys in choice.sources:
+        if isinstance(each.source, int):
+            _refuse_disputed(session, each.source, its_keys, set(state.serving) - {member.node})
     results = WriteResults()
     step_template = WriteKeys(member.node, verb="", batches=(), connect=member.connect, results=results)
-    plan = _plan(request, former, member, state, step_template)
+    plan = _plan(choice, member, state, step_template)
     to_write = keys_written_by(plan)
     naming = Naming(request.wanted.name) if isinstance(request.wanted, NamespaceKeys) else Naming()
     excused: list[str] = []  # a note on the objects that Kubernetes has replaced or removed, as is normal
@@ -85,31 +111,30 @@ def restore_keys(
     if plan:
         _refuse_without_room(cluster, state, bytes_needed(to_write.values()))
         confirm_and_execute(session, consent, plan, state, write_and_verify)
+    elif plan.objection and not all(map(consent.accepts, circumstances(plan.dangers))):
+        raise plan.objection  # the choice has nothing to write, so only a rival can be meant
     return replace(plan.with_notes(excused), caveat="".join(excused))
 
 
-def _read_source(request: KeyRequest, member: KeyReader, state: ClusterState) -> Source:
-    if request.source:
-        return request, read_former(request, member)
-    with work_folder() as folder:
-        return SourceSearch(request, member, state, folder).choose()
-
-
-def _plan(
-    request: KeyRequest, former: FormerKeys, member: KeyReader, state: ClusterState, step: WriteKeys
-) -> Plan:
-    origin = find_origin(request, former, member.objects)
-    foreign_warning = check_same_cluster(request, origin)
-    request = replace(request, may_be_foreign=origin is not ObjectOrigin.THIS_CLUSTER)
+def _plan(choice: SourceChoice, member: KeyReader, state: ClusterState, step: WriteKeys) -> Plan:
+    request = choice.request
+    former = choice.former
+    warnings = Plan("")
+    for each, its_keys in choice.sources:
+        origin = find_origin(each, its_keys, member.objects)
+        warnings = warnings.then(check_same_cluster(each, origin))
+        if origin is not ObjectOrigin.THIS_CLUSTER:
+            request = replace(request, may_be_foreign=True)
     request = replace(request, resumes=_was_interrupted(member.session, request.wanted))
-    absent_notes = _require_keys(request, former, member, state)
+    is_chosen = bool(request.reasons)
+    absent = Plan("") if is_chosen else _require_keys(request, former, member, state)
     patroni_keys = _patroni_keys(member.session, request, former)
     present = digests(member.read(former.selection))
     planner = KeyPlanner(request, former.entries, former.objects, present, step, member.objects, patroni_keys)
-    plan = planner.plan().with_notes(absent_notes)
+    plan = planner.plan().then(absent).then(choice.doubts)
     if plan:
-        return plan.then(foreign_warning)
-    may_lack_keys = isinstance(request.wanted, Selection) and not request.reasons
+        return plan.then(warnings)
+    may_lack_keys = isinstance(request.wanted, Selection) and not is_chosen
     return plan.with_notes([_CHOOSES_ITSELF]) if may_lack_keys else plan
 
 
@@ -120,30 +145,30 @@ def _was_interrupted(session: Session, wanted: Selection | NamespaceKeys) -> boo
     return isinstance(wanted, NamespaceKeys) and wanted.name in map(str.encode, names)
 
 
-def _require_keys(
-    request: KeyRequest, former: FormerKeys, member: KeyReader, state: ClusterState
-) -> list[str]:
-    """Fail if the source has none of the keys, and return a note if it lacks some. Both name a source that has them."""
+def _require_keys(request: KeyRequest, former: FormerKeys, member: KeyReader, state: ClusterState) -> Plan:
+    """Fail if the source has none of the keys. If it lacks a prefix or a key, return a plan that fails in the end."""
     absent = request.wanted
     if isinstance(absent, NamespaceKeys):
         lack = describe_missing_namespace(request.origin, absent, former)
     else:
         absent = absent.without_any_of(former.entries)
-        names = (*absent.prefixes, *absent.keys)
-        lack = f"{request.origin} has nothing for {list_keys(names)}" if names else ""
+        lack = f"{request.origin} has nothing for {describe_wanted(absent)}" if absent.ranges else ""
     if not lack:
-        return []
+        return Plan("")
     member.session.ui.tell(lack)  # the search may be long
     with work_folder() as folder:
-        advice = SourceSearch(replace(request, wanted=absent), member, state, folder).advise(former)
+        backups = KeyBackups(replace(request, wanted=absent), member, state, folder)
+        advice = advise_other_sources(backups, former)
     if isinstance(absent, Selection) and former.entries:
-        return [f"{lack}; {advice}"]
+        names = tuple(map(describe_wanted, parts_of(absent)))
+        return Plan("", notes=(f"{lack}; {advice}",), left_out=names, incomplete=True)
     raise UsageError.unchanged(lack, advice)
 
 
 def describe_success(wanted: Selection | NamespaceKeys, plan: Plan) -> str:
     """Return what the task's last line says after the title of the plan that has run."""
-    exceptions = ["not all objects could be restored"] if plan.left_out else []
+    what = "keys" if isinstance(wanted, Selection) else "objects"
+    exceptions = [f"not all {what} could be restored"] if plan.left_out else []
     exceptions += [f"{plan.caveat}, as the warnings say"] if plan.caveat else []
     opening = ". ".join((*exceptions, "The others")) if exceptions else ""
     if isinstance(wanted, Selection):

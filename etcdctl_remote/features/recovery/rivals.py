@@ -3,7 +3,8 @@
 `latest` is our choice, not the operator's. So a rival is a danger, and so is a place that may have one but cannot be read.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from itertools import islice
 
 from ...engine.session.session import Session
 from ...errors import Refused
@@ -19,8 +20,16 @@ from ..backups.latest_doubts import MAX_CHOICES, BackupUse
 from ..backups.timer_backups import read_timer_backups
 
 
-def rivals_of_latest(session: Session, backup: FetchedBackup, members: Sequence[DataCopy] = ()) -> Plan:
-    """Return the dangers of taking this backup as the latest. `members` are members' copies with later writes."""
+def rivals_of_latest(
+    session: Session,
+    backup: FetchedBackup,
+    members: Sequence[DataCopy] = (),
+    gives_more: Callable[[DataCopy], bool] = lambda copy: True,
+) -> Plan:
+    """Return the dangers of taking this backup as the latest. `members` are members' copies with later writes.
+
+    For a restore of some keys, `gives_more` says whether a later backup differs in these.
+    """
     if backup.manifest is None:
         return Plan("")
     chosen = copy_of_backup(backup.manifest)
@@ -29,7 +38,7 @@ def rivals_of_latest(session: Session, backup: FetchedBackup, members: Sequence[
         *map(copy_of_backup, backup.guess.skipped),
         *(copy_of_timer(node, manifest) for node, manifest in timers.by_date),
     ]
-    rivals = [*members, *later_backups(chosen, others)[:MAX_CHOICES]]
+    rivals = [*members, *islice(filter(gives_more, later_backups(chosen, others)), MAX_CHOICES)]
     unread = {**backup.guess.unread, **timers.unread}
     return _passing_over(chosen, rivals, backup.guess.use).then(_unseen(chosen, unread, backup.guess.use))
 

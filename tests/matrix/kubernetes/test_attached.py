@@ -50,7 +50,8 @@ def test_encrypted_secrets_come_back_and_a_retired_key_is_a_danger(lab, tmp_path
         plane.ask("DELETE", shop.path("secrets", "retired"))
         before = shop.identities()
         shop.delete()
-        done = run(lab, "restore --namespace shop -y")
+        run(lab, "restore --namespace shop -y", exit_codes.REFUSED)  # the two deletions may be one mistake
+        done = run(lab, f"restore --namespace shop --confirm {lab.name} --allow several-deletions")
         assert "just before the last deletion" in done.err
         assert not plane.exists(shop.path("secrets", "retired"))
         restored = Restored(shop, before, done.err)

@@ -55,7 +55,7 @@ not-checked, not-in-inventory, not-in-plan, not-installed, not-managed, not-ours
 only-voter, other-version, outage, password-change-unfinished, patroni-paused, plain-clients, quorum-unknown,
 quota-nearly-full, replaceable, restart-pending, restarting, restore-leftovers, restore-unfinished, revision-fell,
 change-running, change-unfinished, keys-still-work, last-endpoint, limits-need-auth, revocation-unfinished,
-schedule-failed, schedule-incomplete, security-holes, serves-alone, several-clusters, several-deletions,
+schedule-failed, schedule-incomplete, security-holes, serves-alone, several-clusters, keys-not-found, other-history,
 node-leaving, renewal-left, separate-changes, spare-in-use, start-unguarded,
 store-missing, store-not-shared, store-outdated, tls-differs, told-to-stop, too-few-voters, too-slow, unhealthy,
 unit-disabled, unknown-data, unknown-version, unreachable, upgrade-unfinished, v2-clients, v2-keys,
@@ -70,7 +70,8 @@ store-outdated
 CIRCUMSTANCES = """
 apiserver, breaks-objects, brings-back, deletes-backups, deletes-dependents, deletes-disk, existing-user,
 gives-up-writes, known-bugs, lets-in, locks-out, maybe-zombie, no-backup, no-tls, not-compared,
-other-manager, plain-clients, repeats-restore, reverts-access, revisions-go-back, serves-alone, stale-leader, starts-empty,
+other-manager, plain-clients, repeats-restore, reverts-access, revisions-go-back, serves-alone,
+several-deletions, stale-leader, starts-empty,
 unknown-encryption-key, unknown-serial, unread-backups, unverified-backup, v2-keys
 """
 CHECKS = """

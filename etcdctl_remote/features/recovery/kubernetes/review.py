@@ -189,7 +189,7 @@ class NamespaceReview:
             )
         if others := _without(kept, same_uid):
             names = naming.listed(others.values())
-            yield f"objects with another value are kept, unless you add `--overwrite`: {names}"
+            yield f"objects with another value are kept, unless you add {self.request.overwrite_flags}: {names}"
         yield from effects.as_warnings(effects.kept_claim_warnings(kept, present, self.live, naming))
 
     def _left_out_notes(self, blocked: Collection[KubeObstacle], orphans: Objects) -> Iterator[str | Note]:

@@ -137,7 +137,7 @@ class SecondLook:
         return Failed(
             f"{len(lost)} of {pluralize(total, 'object')} did not stay. These were {names}",
             "the logs of kube-controller-manager and of your operators say why. Run the task again to create what is "
-            "missing, or with `--overwrite` to put back the old values too",
+            "missing. With `--overwrite`, and `--from` or `--revision`, it puts back the old values too",
             rerun=True,
         )
 

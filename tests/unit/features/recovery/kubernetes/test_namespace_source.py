@@ -42,7 +42,8 @@ def test_similar_names_are_suggested_for_a_namespace_that_no_backup_has(kube, na
     back_up_and_delete(kube)
     with pytest.raises(UsageError) as error:
         kube.restore(kube.backup(), name)
-    assert error.value.hint == f"1 backup searched in vain; {hint}"
+    newer = "What is in no backup may be newer than all of them"
+    assert error.value.hint == f"1 backup searched in vain. {newer}. Otherwise, {hint}"
 
 
 def test_no_similar_names_are_suggested_for_a_namespace_that_was_being_deleted(kube):

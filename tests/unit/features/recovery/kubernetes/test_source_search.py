@@ -4,11 +4,13 @@
 """
 
 import re
+import shlex
 
 import pytest
 
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.data.keys import Selection
+from etcdctl_remote.values.dangers import Circumstance
 from tests.simulation.cluster import Crash
 from tests.simulation.kube_values import Stored
 from tests.unit.features.backups.backup_files import flip_bit
@@ -16,6 +18,9 @@ from tests.unit.features.recovery.kubernetes.namespaces import BASE, OUTSIDE, SH
 from tests.unit.features.recovery.kubernetes.shop import WEB, WEB_1
 
 CHOOSE = 0
+LONG = 101  # writes, after which a deletion is long past
+MANY = [f"{number:02}" for number in range(40)]
+ACCEPT = {"confirm": "demo", "allow": "several-deletions"}
 
 
 def put(kube, names, value=b"1", lease=0):
@@ -36,8 +41,12 @@ def app(kube):
     return {key[5:].decode(): state.value for key, state in keys if key.startswith(b"/app/")}
 
 
-def restore(kube, source=CHOOSE):
-    return kube.restore(source, b"/app/")
+def restore(kube, source=CHOOSE, **consent):
+    return kube.restore(source, b"/app/", **consent)
+
+
+def prefixes(*names):
+    return Selection(tuple(f"/app/{name}".encode() for name in names))
 
 
 def failure(kube, source=CHOOSE, kind=UsageError):
@@ -48,27 +57,59 @@ def failure(kube, source=CHOOSE, kind=UsageError):
     return caught.value
 
 
-def test_the_history_has_the_last_values_and_an_earlier_deletion_stays(kube):
-    put(kube, "abcx")
+def choices(kube):
+    """Return the sources that a script is offered in place of a guess."""
+    error = failure(kube, kind=Refused)
+    assert error.code == "several-deletions"
+    sources = (shlex.split(command)[2] for command in error.hosts.values())
+    return [int(source) if source.isdigit() else source for source in sources]
+
+
+def test_the_history_has_the_last_values_and_a_small_deletion_from_long_before_stays(kube):
+    put(kube, [*MANY, "x"])
     kube.backup()
     delete(kube, "x")
-    put(kube, "ad", b"2")
-    delete(kube, "abcd")
-    write_elsewhere(kube, 3)
+    put(kube, ["00", "new"], b"2")
+    write_elsewhere(kube, LONG)
+    delete(kube, [*MANY, "new"])
     plan = restore(kube)
-    assert app(kube) == {"a": b"2", "b": b"1", "c": b"1", "d": b"2"}
+    assert app(kube) == dict.fromkeys(MANY, b"1") | {"00": b"2", "new": b"2"}
     assert plan.note_texts[:2] == (
-        "revision 4 is the cluster's history just before the last deletion: 4 keys in revision 5",
-        "earlier deletions are not undone (1 key). For the largest, 1 key in revision 3, run "
+        "revision 105 is the cluster's history just before the last deletion: 41 keys in revision 106",
+        "small deletions from long before are not undone (1 key). For the largest, 1 key in revision 3, run "
         "`restore --revision 2 --prefix /app/`",
     )
     assert not restore(kube), "a second run does not go on to the earlier deletion"
 
 
+@pytest.mark.parametrize("compacted", [False, True])
+@pytest.mark.parametrize(
+    ("earlier", "between", "later", "is_rival"),
+    [
+        pytest.param(MANY[:1], LONG, MANY[1:], False, id="small, long before all went"),
+        pytest.param(MANY[:1], 3, MANY[1:], True, id="few writes between"),
+        pytest.param(MANY[:12], LONG, MANY[12:], True, id="not small"),
+        pytest.param(MANY[:1], LONG, MANY[2:], True, id="the last was only a part"),
+    ],
+)
+def test_an_earlier_deletion_is_a_rival_with_one_exception(
+    kube, earlier, between, later, is_rival, compacted
+):
+    put(kube, MANY)
+    kube.backup()
+    delete(kube, earlier)
+    write_elsewhere(kube, between)
+    kube.backup()
+    delete(kube, later)
+    if compacted:
+        kube.etcd.compact()
+    plan = restore(kube, **ACCEPT)
+    assert [danger.code for danger in plan.dangers] == [Circumstance.SEVERAL_DELETIONS] * is_rival
+    assert app(kube).keys() == set(MANY) - set(earlier)
+
+
 def test_a_script_that_deletes_key_by_key_among_other_clients_is_one_deletion(kube):
-    put(kube, "abcdx")
-    delete(kube, "x")
-    write_elsewhere(kube, 20)
+    put(kube, "abcd")
     for name in "abcd":
         delete(kube, name)
         put(kube, ["lock"], lease=7)
@@ -78,14 +119,79 @@ def test_a_script_that_deletes_key_by_key_among_other_clients_is_one_deletion(ku
     assert sorted(app(kube)) == list("abcd")
 
 
-def test_on_a_quiet_cluster_a_backup_shows_that_two_deletions_are_apart(kube):
+@pytest.mark.parametrize("after", [[11], range(39)], ids=["once", "each time"])
+@pytest.mark.parametrize("write", [lambda kube: put(kube, ["new"]), lambda kube: write_elsewhere(kube, 20)])
+def test_a_loop_that_writes_interrupt_is_refused_with_commands_that_bring_all_back(kube, write, after):
+    put(kube, MANY)
+    for number, name in enumerate(MANY):
+        delete(kube, [name])
+        if number in after:
+            write(kube)
+    last, whole = choices(kube)
+    restore(kube, last)
+    assert choices(kube) == [last, whole], "a second run does not say that nothing is to do"
+    restore(kube, whole)
+    assert app(kube).keys() >= set(MANY)
+    assert not restore(kube)
+
+
+def test_a_person_sees_the_choices_and_may_accept_the_last_deletion(kube):
     put(kube, "abcx")
     delete(kube, "x")
-    kube.backup()
+    kube.backup()  # on a quiet cluster, only this shows that time has passed
     for name in "abc":
         delete(kube, name)
-    restore(kube)
+    plan = restore(kube, **ACCEPT)
     assert sorted(app(kube)) == list("abc")
+    assert "for /app/, 1 key in revision 3, run `restore --revision 2 --prefix /app/`" in plan.note_texts
+    assert not restore(kube, **ACCEPT)
+
+
+@pytest.mark.parametrize("compacted", ["neither", "the first", "both"])
+@pytest.mark.parametrize("wanted", [prefixes("u", "o"), Selection(keys=(b"/app/u1", b"/app/o1"))])
+def test_each_prefix_and_key_gets_its_own_source(kube, wanted, compacted):
+    put(kube, ["u1", "o1"])
+    kube.backup()
+    delete(kube, ["u1"])
+    if compacted == "the first":
+        kube.etcd.compact()
+    put(kube, ["o1"], b"2")
+    kube.backup()
+    delete(kube, ["o1"])
+    if compacted == "both":
+        kube.etcd.compact()
+    plan = kube.restore(CHOOSE, wanted)
+    assert app(kube) == {"u1": b"1", "o1": b"2"}
+    assert " and " in plan.title
+    assert not kube.restore(CHOOSE, wanted)
+
+
+def test_a_deletion_that_the_command_names_too_is_no_rival(kube):
+    put(kube, "abx")
+    delete(kube, "x")
+    delete(kube, "ab")
+    kube.restore(CHOOSE, prefixes("", "x"))
+    assert sorted(app(kube)) == list("abx")
+
+
+def test_a_prefix_without_a_deletion_is_refused_unless_the_cluster_has_its_keys(kube):
+    put(kube, "ab")
+    kube.backup()
+    delete(kube, "a")
+    with pytest.raises(Refused, match="found no deletion of /app/typo") as caught:
+        kube.restore(CHOOSE, prefixes("a", "typo"))
+    assert "may be newer than all of them" in caught.value.hint
+    assert caught.value.hint.endswith("`restore --prefix /app/a`")
+    assert sorted(app(kube)) == ["b"]
+    kube.restore(CHOOSE, prefixes("a", "b"))
+    assert sorted(app(kube)) == ["a", "b"]
+
+
+def test_the_advice_to_overwrite_names_the_chosen_source(kube):
+    put(kube, "ab")
+    delete(kube, "a")
+    put(kube, "b", b"2")
+    assert restore(kube).note_texts[-1].endswith("unless you add `--overwrite --revision 2`: /app/b")
 
 
 def test_the_plan_says_where_a_compacted_history_begins(kube):
@@ -128,6 +234,7 @@ def test_a_killed_run_is_finished_by_the_same_command(kube, compacted):
     put(kube, [*names, "x"])
     kube.backup()
     delete(kube, "x")
+    write_elsewhere(kube, LONG)
     kube.backup()
     delete(kube, names)
     kube.etcd.transactions_until_kill = 1
@@ -142,9 +249,9 @@ def test_a_killed_run_is_finished_by_the_same_command(kube, compacted):
 
 
 def test_after_a_compaction_the_newest_backup_from_before_the_deletion_is_taken(kube):
-    put(kube, "abx")
+    put(kube, "ab", b"older")
     kube.backup()
-    delete(kube, "x")
+    put(kube, "ab")
     wanted = kube.backup()
     flip_bit(kube.backup().path)
     delete(kube, "ab")
@@ -156,7 +263,7 @@ def test_after_a_compaction_the_newest_backup_from_before_the_deletion_is_taken(
     plan = restore(kube)
     assert sorted(app(kube)) == list("abn")
     assert plan.title == f"restore keys from {wanted.name}"
-    assert re.search(f"begins at revision 7.*{wanted.name}.*newest backup from before", plan.note_texts[0])
+    assert re.search(f"begins at revision 7.*{wanted.name}.*last backed up", plan.note_texts[0])
     assert "cannot be read" in kube.warnings[0]
     kube.backup()
     assert not restore(kube), "a second run does not go on to the older backup"
@@ -179,12 +286,13 @@ def test_a_backup_from_before_a_restore_is_named(kube):
     backup = kube.backup(cluster_id=5)
     delete(kube, "ab")
     kube.etcd.compact()
-    assert failure(kube).hint.endswith(f"`restore --from {backup.name} --prefix /app/`")
+    error = failure(kube, kind=Refused)
+    assert list(error.hosts.values()) == [f"`restore --from {backup.name} --prefix /app/`"]
 
 
 def test_without_a_deletion_the_hint_says_whether_the_keys_exist(kube):
     write_elsewhere(kube, 1)
-    assert failure(kube).hint == "there is no backup to search; check the spelling"
+    assert re.fullmatch("there is no backup to search, .*check the spelling", failure(kube).hint)
     put(kube, "a")
     kube.backup()
     assert failure(kube).hint.startswith("the cluster has such keys")
@@ -209,10 +317,8 @@ def test_a_key_that_the_backup_lacks_beside_one_that_it_has_gets_its_own_advice(
     plan = kube.restore(backup, Selection(keys=(b"/app/a", b"/app/b c")))
     assert plan.note_texts[-1].endswith(r"run `restore --revision 3 --key '/app/b\x20c'`")
     plan = kube.restore(backup, Selection(keys=(b"/app/a", b"typo")))
-    assert (
-        f"{backup.name} has nothing for typo; there is no backup to search; check the spelling"
-        in plan.note_texts
-    )
+    assert plan.note_texts[1].startswith(f"{backup.name} has nothing for typo; there is no backup to search")
+    assert (plan.incomplete, plan.left_out) == (True, ("typo",)), "a part is no success"
 
 
 def terminate_slowly(kube, midway=lambda: None):
@@ -235,14 +341,16 @@ def test_a_namespace_comes_back_as_it_was_before_it_began_to_terminate(kube):
     kube.etcd.delete(retired)
     before = kube.contents()
     terminate_slowly(kube)
-    kube.restore(CHOOSE)
+    with pytest.raises(Refused, match="several deletions of shop"):
+        kube.restore(CHOOSE)
+    kube.restore(CHOOSE, **ACCEPT)
     assert kube.contents() == before
 
     # Events and Pods that go afterwards are no deletion.
     routine = [Stored("Event", "e"), Stored("Pod", "p", owners=(WEB_1,))]
     kube.etcd.put(*routine)
     kube.etcd.delete(*routine)
-    assert "5 keys in revisions" in kube.restore(CHOOSE).note_texts[0]
+    assert "5 keys in revisions" in kube.restore(CHOOSE, **ACCEPT).note_texts[0]
 
 
 def test_a_namespace_whose_deletion_is_partly_compacted_comes_from_a_backup(kube):
@@ -314,6 +422,26 @@ def test_a_series_whose_start_is_compacted_names_the_backup_with_the_first_keys(
     kube.etcd.compact()
     for name in "bcd":
         delete(kube, name)
-    notes = "\n".join(restore(kube).note_texts)
-    assert sorted(app(kube)) == list("bcd")
-    assert f"are not undone (1 key). For them, run `restore --from {full.name} --prefix /app/`" in notes
+    assert choices(kube) == [3, full.name]
+
+
+def test_a_deletion_is_found_behind_backups_that_were_taken_after_it(kube):
+    put(kube, MANY)
+    full = kube.backup()
+    delete(kube, MANY[1:])
+    for _ in range(12):
+        write_elsewhere(kube, 1)
+        kube.backup()
+    kube.etcd.compact()
+    delete(kube, MANY[:1])
+    assert choices(kube) == [15, full.name]
+
+
+def test_a_newer_backup_that_cannot_be_read_is_a_danger(kube):
+    put(kube, "a")
+    kube.backup()
+    put(kube, "b")
+    flip_bit(kube.backup().path)
+    delete(kube, "ab")
+    kube.etcd.compact()
+    assert failure(kube, kind=Refused).code == "unread-backups"

@@ -1,0 +1,71 @@
+"""A script restores keys beside the backups of a timer, and beside locations that may fail."""
+
+import shutil
+
+import pytest
+
+from tests import exit_codes
+from tests.simulation.key_site import deployed_key_site
+
+pytestmark = pytest.mark.slow
+
+CHOOSE = "restore --prefix /app/ -y"
+LATEST = "restore --from latest --prefix /app/ -y"
+
+
+@pytest.fixture
+def site(tmp_path, monkeypatch):
+    """A site with a signed backup of /app/a and /app/b."""
+    (tmp_path / "nas").mkdir()
+    site = deployed_key_site(tmp_path, monkeypatch, f"backup: {{to: [backups, {tmp_path}/nas/etcd]}}\n")
+    site.put("/app/a", "old")
+    site.put("/app/b", "old")
+    site.back_up()
+    return site
+
+
+def lose_keys(site):
+    site.delete(["/app/a", "/app/b"])
+    site.world.etcd.compact()
+
+
+def refusal(site, line, code=exit_codes.REFUSED):
+    before = site.keys
+    answer = site.run(line)
+    assert (answer.code, site.keys) == (code, before), answer
+    return answer.json()
+
+
+def test_a_timers_newer_backup_counts_only_if_it_differs_in_these_keys(site):
+    site.put("/other", "new")
+    site.run_timer()
+    for line in (CHOOSE, LATEST):
+        lose_keys(site)
+        assert site.run(line).code == 0
+        assert site.keys == {"/app/a": "old", "/app/b": "old", "/other": "new"}
+
+    site.put("/app/a", "new")
+    newer = site.run_timer()
+    lose_keys(site)
+    assert refusal(site, CHOOSE)["error_code"] == "unverified-backup"
+    assert f"`restore --from {newer} --prefix /app/" in refusal(site, LATEST)["hint"]
+
+
+def test_a_location_that_is_not_mounted_matters_only_if_the_keys_come_from_a_backup(site, tmp_path):
+    shutil.rmtree(tmp_path / "nas/etcd")
+    site.delete(["/app/a", "/app/b"])
+    assert site.run(CHOOSE).code == 0
+    lose_keys(site)
+    assert refusal(site, CHOOSE)["error_code"] == "unread-backups"
+
+
+def test_overwrite_needs_a_source_so_that_a_deleted_token_stays_deleted(site):
+    site.put("/app/token", "secret")
+    site.delete(["/app/token"])
+    site.put("/app/a", "new")
+    intact = site.world.etcd.revision
+    site.put("/app/b", "mistake")
+    overwrite = "restore --prefix /app/ --overwrite --confirm demo"
+    refusal(site, overwrite, exit_codes.USAGE)
+    assert site.run(f"{overwrite} --revision {intact}").code == 0
+    assert site.keys == {"/app/a": "new", "/app/b": "old"}
