@@ -11,7 +11,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..engine.session.cache import work_folder
-from ..engine.session.task_policy import read_policy, upkeep_policy
+from ..engine.session.task_policy import StoreUse, read_policy, upkeep_policy
 from ..local import presence
 from ..values.ending import Ending
 from .runner.flags import command, helps
@@ -26,9 +26,11 @@ from .runner.running import (
 )
 
 if TYPE_CHECKING:
+    from ..desired.inventory.model import ClusterSpec
     from ..engine.session.user_interface import UserInterface
     from ..features.backups.publish import SavedBackup
     from ..features.backups.save import BackupRequest
+    from ..features.backups.timer_backups import TimerBackups
 
 
 @changing_without_question
@@ -154,11 +156,11 @@ def backup_verify(
 def backup_list(
     context: Context, inventory: str = "", output: str = "text", check: bool = False, metrics: str = ""
 ) -> None:
-    """List the backups in every backup location.
+    """List the backups in every location and on the hosts.
 
     Shows each backup's age, whether it passed a drill (a test restore), and
-    which rule of `backup.keep` keeps it. Contacts no node. Exits 1 if a backup
-    location cannot be read. For monitoring, use --check.
+    which rule of `backup.keep` keeps it. Exits 1 if a backup location cannot
+    be read. For monitoring, use --check or --metrics: they contact no host.
 
     Example: `etcdctl-remote backup.list --check`
     """
@@ -166,7 +168,8 @@ def backup_list(
     from ..engine.session.prometheus import require_writable
     from ..features.backups.list import read_listings, write_metrics
     from ..features.backups.locations.open import open_backup_stores
-    from ..features.backups.views.backup_list import BackupsView, document
+    from ..features.backups.timer_backups import TimerBackups
+    from ..features.backups.views.all_backups import AllBackups
 
     out = screen(output)
     metrics_file = Path(metrics).expanduser() if metrics else None
@@ -174,12 +177,28 @@ def backup_list(
         require_writable(metrics_file)
     cluster = load(choose_inventory(inventory))
     stores = open_backup_stores(cluster, user_interface(out).password)
+    timers = TimerBackups(cluster.name) if check or metrics else _list_on_hosts(cluster, inventory, output)
     report = read_listings(cluster, stores, datetime.now(UTC))
-    out.result(BackupsView(report), document(report))
+    view = AllBackups(cluster, report, timers)
+    out.result(view, view.document())
     if metrics_file:
         write_metrics(metrics_file, report)
     if report.store_errors or (check and not report.ok):
         raise Exit(code=1)
+
+
+def _list_on_hosts(cluster: ClusterSpec, inventory: str, output: str) -> TimerBackups:
+    """Ask the hosts for their timers' backups. No fault of theirs may hide the locations: the hosts may all be lost."""
+    from ..desired.inventory.abilities import allows
+    from ..errors import Problem
+    from ..features.backups.timer_backups import TimerBackups, none_listed, read_timer_backups
+
+    if not allows(cluster, "backup.schedule"):
+        return TimerBackups(cluster.name)
+    try:
+        return look("backup.list", read_timer_backups, inventory, output, StoreUse.UNCHECKED)
+    except Problem as problem:
+        return none_listed(cluster, problem)
 
 
 @command

@@ -31,9 +31,8 @@ _TIMERS_RIVAL = re.compile(r"^error: (n\d+:\S+ .*has writes|there may be a newer
 """The objection that a host has, or may have, a newer backup than `latest`. The model knows only the stored ones."""
 NO_LAST_LINES = {
     "overview": "it has one row for a cluster",
-    **dict.fromkeys(
-        ("audit", "monitoring", "backup.list", "backup.prune", "backup.verify"), "it needs no host"
-    ),
+    "backup.list": "it reads no record of the hosts",
+    **dict.fromkeys(("audit", "monitoring", "backup.prune", "backup.verify"), "it needs no host"),
     **dict.fromkeys(("certs.init", "certs.issue", "certs.export", "certs.restore"), "it works on the store"),
 }
 """The tasks that need not report an open change, and why."""

@@ -81,7 +81,8 @@ class StoreListing:
     @property
     def sound(self) -> list[Manifest]:
         """The backups of known age that have failed no drill, and whose data is not in doubt; the newest first."""
-        return [backup for backup in self._dated_and_trusted() if not (backup.failed or backup.objection)]
+        history = kept_history(list(self._dated_and_trusted()), find_marks(self.listing))
+        return [backup for backup in history if not (backup.failed or backup.objection)]
 
     @property
     def lost_keys(self) -> str:

@@ -5,8 +5,9 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from ...desired.inventory.abilities import allows
+from ...desired.inventory.model import ClusterSpec
 from ...engine.session.session import Session
-from ...errors import message_without_host
+from ...errors import Problem, message_without_host
 from .stored.manifest import Manifest
 from .stored.on_nodes import OnNode, read_node_schedule
 
@@ -24,6 +25,12 @@ class TimerBackups:
         everything = ((node, backup) for node, report in self.on_nodes.items() for backup in report.backups)
         own = ((node, backup) for node, backup in everything if backup.cluster == self.cluster)
         return sorted(own, key=lambda pair: pair[1].taken_at, reverse=True)
+
+
+def none_listed(cluster: ClusterSpec, problem: Problem) -> TimerBackups:
+    """Say that no host could be asked."""
+    unread = {node.name: problem.hosts.get(node.name, problem.message) for node in cluster.nodes}
+    return TimerBackups(cluster.name, unread=unread)
 
 
 def read_timer_backups(session: Session) -> TimerBackups:

@@ -3,13 +3,14 @@
 import re
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
 
 from ...desired.inventory.reader import ExampleInventory, load
 from ...engine.session.session import Session
 from ...errors import Problem, Unreachable, UsageError
+from ..backups.known import KnownBackup, in_locations, newest_first
 from ..backups.list import Listings, read_listings
 from ..backups.locations.open import open_backup_stores
 from .report import Status
@@ -26,6 +27,9 @@ class Summary:
     status: Status | None = None
     backups: Listings | None = None
     problem: Problem | None = None
+    known: tuple[KnownBackup, ...] = ()
+    """The backups of all locations and hosts, the newest first."""
+    at: datetime = field(default_factory=lambda: datetime.now(UTC))
 
     @property
     def exit_code(self) -> int:
@@ -41,7 +45,10 @@ def summary(session: Session, inventory: Path) -> Summary:
     backups = None
     with suppress(Problem):
         backups = read_listings(session.cluster, open_backup_stores(session.cluster), datetime.now(UTC))
-    return Summary(inventory, cluster_status, backups)
+    stored = in_locations(session.cluster, backups, datetime.now(UTC))
+    of_status = cluster_status.protection.backups if cluster_status.protection else ()
+    known = newest_first((*stored, *(backup for backup in of_status if backup.host)))
+    return Summary(inventory, cluster_status, backups, known=known)
 
 
 def inventories(folder: Path) -> Iterator[Path]:

@@ -6,7 +6,7 @@ These are only warnings, because the cluster itself is well: they change no stat
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from datetime import datetime, timedelta
+from datetime import datetime
 
 from ...desired.inventory.backup_locations import is_address
 from ...desired.inventory.model import ClusterSpec
@@ -17,7 +17,7 @@ from ...plan.journal_entries import entries, journal_path, read_lines
 from ...values.finding import Finding
 from ...values.fix import run, see, steps, when
 from ...values.quantities import age
-from ..backups.known import KnownBackup
+from ..backups.known import KnownBackup, newest_first
 from ..backups.stored.losses import advise_lost_keys
 
 _WITH_STORE_FILE = ("certs.backup", "certs.restore")
@@ -27,20 +27,17 @@ _WITH_STORE_FILE = ("certs.backup", "certs.restore")
 @dataclass(frozen=True)
 class Protection:
     at: datetime
-    newest: KnownBackup | None = None
+    backups: tuple[KnownBackup, ...] = ()
+    """The newest first."""
     warnings: tuple[Finding, ...] = ()
-
-    @property
-    def backup_age(self) -> timedelta | None:
-        return max(self.at - self.newest.taken_at, timedelta(0)) if self.newest else None
 
 
 def judge_protection(
     cluster: ClusterSpec, generation: Generation | None, backups: Sequence[KnownBackup], now: datetime
 ) -> Protection:
-    newest = _newest(backups)
-    warnings = list(_advise_backup(cluster, newest, now))
-    stored = _newest([backup for backup in backups if not backup.host])
+    backups = newest_first(backups)
+    warnings = list(_advise_backup(cluster, backups[0] if backups else None, now))
+    stored = next((backup for backup in backups if not backup.host), None)
     if stored and stored.lost_keys:
         warnings.append(advise_lost_keys(stored.lost_keys))
     if generation and not _has_copy_of_keys(cluster, generation, backups):
@@ -48,11 +45,7 @@ def judge_protection(
         warnings.append(
             Finding("ca-keys-not-copied", "no copy of the CA keys is known outside this folder", fix)
         )
-    return Protection(now, newest, tuple(warnings))
-
-
-def _newest(backups: Sequence[KnownBackup]) -> KnownBackup | None:
-    return max(backups, key=lambda backup: (backup.taken_at, bool(backup.lost_keys)), default=None)
+    return Protection(now, backups, tuple(warnings))
 
 
 def _advise_backup(cluster: ClusterSpec, newest: KnownBackup | None, now: datetime) -> Iterator[Finding]:

@@ -8,10 +8,11 @@ from ...engine.session.session import Session
 from ...observed.state import ClusterState
 from ...values.finding import Finding
 from ...values.fix import run, when
-from ..backups.known import KnownBackup
+from ..backups.known import KnownBackup, on_hosts
 from ..backups.schedule import LATE_AFTER_INTERVALS, is_late, most_common_schedule
 from ..backups.schedule_part import mending_task
 from ..backups.stored.on_nodes import OnNode, read_node_schedule
+from ..backups.timer_backups import TimerBackups
 
 
 def judge_schedule(session: Session, state: ClusterState) -> tuple[list[KnownBackup], list[Finding]]:
@@ -20,12 +21,7 @@ def judge_schedule(session: Session, state: ClusterState) -> tuple[list[KnownBac
         session.fleet.hosts, lambda host: read_node_schedule(session.cluster, host)
     )
     on_nodes = {name: node for name, node in answers.items() if isinstance(node, OnNode)}
-    backups = [
-        KnownBackup(backup.taken_at, drilled=False, host=name)
-        for name, host in state.hosts.items()
-        if host.has_backup_timer and name in on_nodes
-        for backup in on_nodes[name].backups
-    ]
+    backups = on_hosts(TimerBackups(session.cluster.name, on_nodes).by_date)
     return backups, list(_faults(session.cluster, state, on_nodes))
 
 

@@ -30,6 +30,7 @@ INVENTORY = """
 cluster: demo
 version: "3.6.14"
 nodes: {n1: 127.0.0.1}
+ssh: {port: 9, user: nobody}
 backup:
   to: ["%s"]
   keep: {last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0}

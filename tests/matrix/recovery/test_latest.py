@@ -42,6 +42,9 @@ def test_latest_never_ends_well_with_other_data_than_the_latest(lab_factory, tmp
     execute(node, f"{RUN_TIMER}; {DELETE_ALL}; {RUN_TIMER}")
     code, (of_timer, stored) = refusal()
     assert (code, stored) == ("gives-up-writes", good)
+    listed = drive.document(lab, "backup.list")["backups"]
+    assert {of_timer: False, good: True}.items() <= {each["name"]: each["drilled"] for each in listed}.items()
+    assert drive.document(lab, "status")["backups"] == listed
     drive.must(lab, "restore", "--from", of_timer, *confirm, "--allow", "unverified-backup")
     assert count_keys() == 44
 
@@ -50,7 +53,8 @@ def test_latest_never_ends_well_with_other_data_than_the_latest(lab_factory, tmp
     garbage = drive.document(lab, "backup")["name"]
     drive.must(lab, "restore", "--from", good, *confirm)
     assert refusal() == ("backup-passed-over", [good, garbage])
-    drive.must(lab, "backup")
+    saved = drive.document(lab, "maintain", "-y")["backup"]  # it is due, because the cluster has a new ID
+    assert saved
 
     share.rename(tmp_path / "away")
     assert refusal()[0] == "unread-backups"
@@ -63,3 +67,7 @@ def test_latest_never_ends_well_with_other_data_than_the_latest(lab_factory, tmp
     execute(node, DELETE_ALL)
     drive.must(lab, "backup")
     assert refusal()[0] == "fewer-keys"
+
+    (share / "etcd" / saved).unlink()
+    findings = drive.run(lab, "maintain", "-y", "-o", "json").json()["findings"]
+    assert [finding["code"] for finding in findings] == ["backups-vanished", "fewer-keys"]

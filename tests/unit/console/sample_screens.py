@@ -16,14 +16,17 @@ from etcdctl_remote.features.adoption.write_inventory import FoundCluster
 from etcdctl_remote.features.attach import views as attached
 from etcdctl_remote.features.attach.attach import AttachResult
 from etcdctl_remote.features.attach.installation.locate import Located
+from etcdctl_remote.features.backups.known import KnownBackup
 from etcdctl_remote.features.backups.list import Listings, StoreListing
 from etcdctl_remote.features.backups.schedule import ScheduleReport
 from etcdctl_remote.features.backups.stored.listing import Listing
 from etcdctl_remote.features.backups.stored.manifest import Content
 from etcdctl_remote.features.backups.stored.on_nodes import OnNode
 from etcdctl_remote.features.backups.stored.retention import Decision
+from etcdctl_remote.features.backups.timer_backups import TimerBackups
 from etcdctl_remote.features.backups.verify import Verification, VerifyResult
-from etcdctl_remote.features.backups.views import backup_list, backup_results, schedule
+from etcdctl_remote.features.backups.views import backup_results, schedule
+from etcdctl_remote.features.backups.views.all_backups import AllBackups
 from etcdctl_remote.features.certificates.views import certificates
 from etcdctl_remote.features.compare import views as comparison
 from etcdctl_remote.features.compare.comparison import Comparison
@@ -160,7 +163,10 @@ def _status(sample):
 
     path = sample.spec.source
     yield "overview, headings", overview.OverviewRow([path]), ["INVENTORY"]
-    yield "overview", overview.OverviewRow([path], Summary(path, status, _listings(sample))), [str(path)]
+    listings = _listings(sample)
+    known = (KnownBackup(sample.backup.taken_at, drilled=True),)
+    summary = Summary(path, status, listings, known=known, at=listings.read_at)
+    yield "overview", overview.OverviewRow([path], summary), [str(path)]
 
     endpoint = EndpointHealth(
         sample.bad, f"https://{sample.hosts[sample.bad]}:2379", healthy=True, took_ms=9.5
@@ -276,7 +282,9 @@ def _listings(sample):
 def _backups(sample):
     backup = sample.backup
     timer = Schedule(sample.nodes)
-    yield "backup.list", backup_list.BackupsView(_listings(sample)), [backup.name]
+    on_host = {sample.good[0]: OnNode(sample.good[0], backups=(replace(backup, drills=()),))}
+    timers = TimerBackups(sample.cluster, on_host, unread={sample.bad: sample.error})
+    yield "backup.list", AllBackups(sample.spec, _listings(sample), timers), [backup.name]
 
     found = [Finding("backup-late", "there is no drilled backup", run("backup"), layer=Layer.WARNING)]
     yield (

@@ -20,6 +20,7 @@ from ..stored.retention import ALWAYS, GIVEN_UP, Decision
 
 MAX_NAMED_UNVERIFIED = 3
 HEADINGS = ("BACKUP", ">AGE", ">SIZE", ">REVISION", ">KEYS", "DRILLED", "KEPT FOR")
+OPTIONAL = (">SIZE", ">REVISION")
 DOUBTS = {
     BackupMark.UNDONE: "has data that an undo has replaced",
     BackupMark.RESTORE_UNDONE: "has data that an undo has replaced",
@@ -53,15 +54,18 @@ class BackupsView:
         else:
             rows = [(*_cells(decision, listed_at), _kept_for(decision)) for decision in place.verdicts]
             after = tuple(_remarks(self.report, place))
-            optional = (">SIZE", ">REVISION")
+            optional = OPTIONAL
         return Table(HEADINGS, tuple(rows), before=(Cell(place.url, "bold"),), after=after, optional=optional)
 
 
 def _cells(decision: Decision, now: datetime) -> tuple[Cell | str, ...]:
-    manifest = decision.manifest
+    return decision.manifest.name, *figures(decision.manifest, now)
+
+
+def figures(manifest: Manifest, now: datetime) -> tuple[Cell | str, ...]:
+    """Fill the columns from AGE to DRILLED."""
     return (
-        manifest.name,
-        Cell("?", "yellow") if decision.ahead else age(now - manifest.taken_at),  # dated in the future
+        Cell("?", "yellow") if manifest.ahead(now) else age(now - manifest.taken_at),  # dated in the future
         size(manifest.stored_size),
         str(manifest.key_count.revision) if manifest.key_count else "-",
         str(manifest.key_count.keys) if manifest.key_count else "-",

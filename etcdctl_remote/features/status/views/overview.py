@@ -9,6 +9,7 @@ from ....console.terminal.lines import cell_width, wrap_line
 from ....console.terminal.style import Paint
 from ....console.terminal.tables import GAP, MIN_WRAP_WIDTH, Cell
 from ....values.quantities import age
+from ...backups.views.known import age_of, backup_fields
 from ..overview import Summary
 from ..report import Status
 from .reports import STATE_COLOURS, days_cell, quota_cell, status_document
@@ -54,8 +55,8 @@ def _cells(summary: Summary) -> list[Cell]:
         return [name, Cell("unknown", "red"), *[Cell("-")] * 5]  # a dash in each further column
     backups = summary.backups
     members = sum(row.role != "not a member" for row in status.members)
-    if backups and backups.age is not None:
-        backup = Cell(age(backups.age), "" if backups.ok else "yellow")
+    if summary.known:
+        backup = Cell(age(age_of(summary.known[0], summary.at)), "" if backups and backups.ok else "yellow")
     else:
         backup = Cell("none" if backups and not backups.store_errors else "?", "yellow")
     return [
@@ -74,7 +75,9 @@ def _cells(summary: Summary) -> list[Cell]:
 def _advice(summary: Summary) -> str:
     if summary.problem:
         return "; ".join(filter(None, (summary.problem.message, summary.problem.hint)))
-    return summary.status.advice[0] if summary.status and summary.status.advice else ""
+    is_untested = summary.known and not summary.known[0].drilled
+    remarks = ["the backup is not drilled"] if is_untested else []
+    return "; ".join((*remarks, *(summary.status.advice[:1] if summary.status else ())))
 
 
 def _quota_used(status: Status) -> float | None:
@@ -87,12 +90,11 @@ def _certificate_days(status: Status) -> int | None:
 
 def document(summary: Summary) -> dict[str, object]:
     """Return the JSON shape of one cluster. Its field `status` holds the document of the task `status`."""
-    backup = summary.backups.age if summary.backups else None
     return {
         "inventory": str(summary.inventory),
         "exit": summary.exit_code,
         "status": status_document(summary.status) if summary.status else None,
-        "backup_age_seconds": None if backup is None else int(backup.total_seconds()),
+        **backup_fields(summary.known, summary.at),
         "error": summary.problem.message if summary.problem else None,
         "error_code": summary.problem.code if summary.problem else None,
     }

@@ -13,7 +13,8 @@ from ....observed.data.quota import NEARLY_FULL_SHARE
 from ....observed.health import StatusRow
 from ....observed.host.findings import CheckResult, Grade, worst_last
 from ....values.groups import grouped
-from ....values.quantities import age, join_words, pluralize, size
+from ....values.quantities import join_words, pluralize, size
+from ...backups.views.known import NO_BACKUP_FIELDS, backup_fields, describe_newest
 from ..report import Status
 from .findings import blocks_of, findings_document
 from .health import error_fields
@@ -70,22 +71,16 @@ def _protection_lines(status: Status) -> list[Cell]:
     protection = status.protection
     if protection is None:
         return []
-    text = "none is known"
-    if protection.newest and protection.backup_age is not None:
-        where = f", on {protection.newest.host}" if protection.newest.host else ""
-        drill = "" if protection.newest.drilled else ", not drilled"
-        text = f"{age(protection.backup_age)} old{where}{drill}"
     is_late = any(warning.code == "backup-late" for warning in protection.warnings)
     shown = (line for line in protection.warnings if status.state == "healthy" or line.code == "fewer-keys")
     warnings = (Cell(f"warning: {warning}", "yellow") for warning in shown)
-    return [Cell(f"newest backup: {text}", "yellow" if is_late else ""), *warnings]
+    return [Cell(describe_newest(protection.backups, protection.at), "yellow" if is_late else ""), *warnings]
 
 
 def _protection_fields(protection: Protection | None) -> dict[str, object]:
-    backup_age = protection.backup_age if protection else None
     warnings = protection.warnings if protection else ()
     return {
-        "backup_age_seconds": None if backup_age is None else int(backup_age.total_seconds()),
+        **(backup_fields(protection.backups, protection.at) if protection else NO_BACKUP_FIELDS),
         "warnings": [warning.sentence for warning in warnings],
         "warning_codes": [warning.code for warning in warnings],
     }

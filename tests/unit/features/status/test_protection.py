@@ -1,5 +1,6 @@
 """`status` says what is missing: a recent backup, a copy of the CA keys, a renewal."""
 
+import re
 import shutil
 
 import pyrage
@@ -43,6 +44,38 @@ def test_status_follows_the_backups_and_the_copies_of_the_ca_keys(tmp_path, monk
     terminal.must("backup.schedule")
     assert ", on n" in terminal.must("status").out
     assert "backup-late" not in warnings(site)
+
+
+def test_status_overview_and_backup_list_show_the_same_backups(tmp_path, monkeypatch):
+    site = deployed_calendar(tmp_path, monkeypatch)
+    terminal = site.terminal
+    overview = f"overview --file {terminal.folder}/inventory.yaml"
+    stored = terminal.must("backup -o json").json()["name"]
+    site.wait(hours=3)
+    terminal.must("backup.schedule")
+    site.wait(hours=1)
+
+    backups = terminal.must("status -o json").json()["backups"]
+    *of_timers, last = backups
+    assert (last["name"], last["drilled"]) == (stored, True)
+    assert (
+        {(backup["name"].partition(":")[0], backup["drilled"]) for backup in of_timers}
+        == {(node, False) for node in terminal.world.manifests}
+        != set()
+    )
+    assert terminal.must("backup.list -o json").json()["backups"] == backups
+    assert terminal.must(f"{overview} -o json").json()["clusters"][0]["backups"] == backups
+
+    newest = f"newest backup: 60 min old, on {backups[0]['host']}, not drilled; newest drilled: 4 h old"
+    assert newest in terminal.must("status").out
+    assert all(text in terminal.must("backup.list").out for text in (newest, backups[0]["name"], stored))
+    assert re.search("60 min +the backup is not drilled", terminal.must(overview).out)
+
+    for node in ("n1", "n2", "n3"):
+        terminal.world.take_away(node)
+    listed = terminal.must("backup.list -o json").json()
+    assert (listed["backups"], list(listed["unread_hosts"])) == ([last], ["n1", "n2", "n3"])
+    assert terminal.must("backup.list --check -o json").json()["unread_hosts"] == {}
 
 
 def test_no_warning_stands_between_a_fault_and_its_repair(tmp_path, monkeypatch):
