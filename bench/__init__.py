@@ -2,3 +2,7 @@
 
 Ratios, not seconds, because seconds say more about the machine than about the program.
 """
+
+import os
+
+os.environ.pop("CI", None)  # or the program takes each new folder for a checkout that is thrown away

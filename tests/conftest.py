@@ -38,6 +38,8 @@ settings.load_profile("short")  # the matrix runs the same tests with all exampl
 # For the whole run, and the programs that it starts: botocore asks no metadata server, and no real server for a role.
 NO_AMAZON = {"AWS_EC2_METADATA_DISABLED": "true", "AWS_ENDPOINT_URL_STS": "http://127.0.0.1:9"}
 os.environ.update(NO_AMAZON)
+# Under CI, the program takes each test's new folder for a checkout that is thrown away. The tests of that rule set it again.
+os.environ.pop("CI", None)
 
 COVERED = "etcd"
 """The name under which a test's report carries the etcd versions it used."""
