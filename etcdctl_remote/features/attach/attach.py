@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from contextlib import closing
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Any, cast
 from urllib.parse import SplitResult, urlsplit
@@ -44,6 +45,7 @@ from .installation.next_start import overrides
 from .installation.observer import AttachedObserver
 from .installation.session import connect_members, find_members, is_denied
 from .installation.version import of_data, of_etcdctl
+from .several import refuse_several
 
 HEAD = "# Another tool runs this cluster; tasks read its settings from the hosts each time. See `help attached`.\n"
 Members = Mapping[str, AttachedMember]
@@ -90,7 +92,7 @@ def attach(path: Path, request: LookRequest, choice: MemberChoice, ui: UserInter
         named, read_only=True, require_all=False, password=ui.password, tell=ui.tell
     )
     with closing(fleet):
-        survey = _survey(Session(named, fleet, None, ui, unreachable), request.root_password, choice.place)
+        survey = _survey(Session(named, fleet, None, ui, unreachable), request, choice.place)
     text = _inventory_text(path, request, choice, survey)
     cluster = parse_described(text, path)
     write_new(path, text)
@@ -100,12 +102,14 @@ def attach(path: Path, request: LookRequest, choice: MemberChoice, ui: UserInter
     return AttachResult(cluster, survey.members, survey.state, tuple(notes))
 
 
-def _survey(session: Session, root_password: Passphrase, place: MemberPlace) -> _Survey:
+def _survey(session: Session, request: LookRequest, place: MemberPlace) -> _Survey:
     named = session.cluster
-    session, members = find_members(session)
+    session, members = find_members(session, partial(refuse_several, request, named.attach.endpoint))
     session.require_a_host()
     _refuse_other_data(members, place)
-    password = root_password if is_denied(AttachedConnections(members, root=None), session.fleet) else None
+    password = (
+        request.root_password if is_denied(AttachedConnections(members, root=None), session.fleet) else None
+    )
     session = connect_members(
         replace(session, access=replace(session.access, root_password=password)), members
     )

@@ -109,7 +109,8 @@ def test_one_of_three_members_without_volumes_is_chosen_and_only_read(host):
     refusal = adopting.inspect_hosts(host, task="attach")
     assert refusal.code == exit_codes.REFUSED, refusal
     # Attach again with the flags that the refusal prints.
-    assert "no volume" in adopting.attach(host, *re.search("`(--run-by .*)`", refusal.err)[1].split()).err
+    choice = re.search(r"`attach [^`]*(--run-by docker:e\d)", refusal.err)[1]
+    assert "no volume" in adopting.attach(host, *choice.split()).err
     assert "remove-node" not in attached.run(host, "status").out
     assert "test restore passed" in attached.run(host, "backup").out
     assert "only look at it and back it up" in attached.run(host, "defrag -y", code=exit_codes.REFUSED).err

@@ -56,6 +56,7 @@ only-voter, other-version, outage, password-change-unfinished, patroni-paused, p
 quota-nearly-full, replaceable, restart-pending, restarting, restore-leftovers, restore-unfinished, revision-fell,
 change-running, change-unfinished, keys-still-work, last-endpoint, limits-need-auth, revocation-unfinished,
 schedule-failed, schedule-incomplete, security-holes, serves-alone, several-clusters, keys-not-found, other-history,
+several-etcd,
 node-leaving, renewal-left, separate-changes, spare-in-use, start-unguarded,
 store-missing, store-not-shared, store-outdated, tls-differs, told-to-stop, too-few-voters, too-slow, unhealthy,
 unit-disabled, unknown-data, unknown-version, unreachable, upgrade-unfinished, v2-clients, v2-keys,

@@ -7,14 +7,21 @@ from ....desired.inventory.model import ClusterSpec, MemberPlace
 from ....engine.installation.discovery.found import FoundEtcd
 from ....errors import Refused
 from ....remote.runners import StaticPod
+from ....values.codes import Coded
 from .listeners import endpoint_of
+
+
+class SeveralEtcd(Refused):
+    """A host has several etcd, and nothing says which is the member."""
+
+    candidates: Sequence[FoundEtcd] = ()
 
 
 def choose(cluster: ClusterSpec, node: str, candidates: Sequence[FoundEtcd]) -> FoundEtcd | None:
     """Narrow the candidates by the inventory, then by port, and only then to running ones: the member may be down."""
     if place := cluster.attach.members.get(node):
         _refuse_namesake(node, place, candidates)
-        candidates = [etcd for etcd in candidates if _is_at(etcd, place) or _has_moved(cluster, node, etcd)]
+        candidates = _narrow_by_place(cluster, node, place, candidates)
     # Each filter below is a preference: `or` keeps the previous list if none passes. A stopped etcd has no `pid`.
     fitting = [etcd for etcd in candidates if _has_endpoint(cluster, etcd)] or candidates
     fitting = [etcd for etcd in fitting if etcd.pid] or fitting
@@ -25,6 +32,9 @@ def choose(cluster: ClusterSpec, node: str, candidates: Sequence[FoundEtcd]) -> 
         fitting = [etcd for etcd in fitting if etcd.data == place.data_dir] or fitting
     if _is_ambiguous(cluster, fitting):
         raise _ambiguity_refusal(cluster, node, fitting)
+    port_is_default = not (place or cluster.cluster_id or cluster.attach.endpoint)  # in a plain `attach`
+    if fitting and port_is_default and (others := _other_clusters(fitting[0], candidates)):
+        raise _ambiguity_refusal(cluster, node, [fitting[0], *others])
     return fitting[0] if fitting else None
 
 
@@ -44,9 +54,34 @@ def rival_units(etcd: FoundEtcd, candidates: Sequence[FoundEtcd]) -> Iterator[st
             yield other.runner.service
 
 
+def _other_clusters(etcd: FoundEtcd, candidates: Sequence[FoundEtcd]) -> list[FoundEtcd]:
+    """Find the members of other clusters, also stopped ones. An etcd with the same port is a leftover: only one can run."""
+    fellows = list(fellow_members(etcd, candidates))
+    return [
+        other
+        for other in candidates
+        if other not in fellows and other.data != etcd.data and _port_of(other) != _port_of(etcd)
+    ]
+
+
+def _port_of(etcd: FoundEtcd) -> int | None:
+    endpoint = endpoint_of(etcd)
+    return endpoint.port if endpoint else None
+
+
 def _has_in_initial_cluster(etcd: FoundEtcd, other: FoundEtcd) -> bool:
     peer_url = other.flags.get("initial-advertise-peer-urls", "").partition(",")[0]
     return f"{other.flags['name']}={peer_url}" in etcd.flags.get("initial-cluster", "").split(",")
+
+
+def _narrow_by_place(
+    cluster: ClusterSpec, node: str, place: MemberPlace, candidates: Sequence[FoundEtcd]
+) -> list[FoundEtcd]:
+    """Keep what is at the place, or has moved from there. In `attach`, our default port must not outweigh --run-by."""
+    named = [etcd for etcd in candidates if _is_at(etcd, place)]
+    if cluster.cluster_id is None and named and not any(_has_endpoint(cluster, etcd) for etcd in named):
+        return named
+    return [etcd for etcd in candidates if _is_at(etcd, place) or _has_moved(cluster, node, etcd)]
 
 
 def _is_at(etcd: FoundEtcd, place: MemberPlace) -> bool:
@@ -80,8 +115,7 @@ def _has_endpoint(cluster: ClusterSpec, etcd: FoundEtcd) -> bool:
     configured = urlsplit(cluster.attach.endpoint or "")
     if configured.port and etcd.has_own_network:
         return configured.port in etcd.published_ports or configured.hostname == etcd.container_address
-    endpoint = endpoint_of(etcd)
-    return endpoint is not None and endpoint.port == (configured.port or cluster.ports.client)
+    return _port_of(etcd) == (configured.port or cluster.ports.client)
 
 
 def _is_ambiguous(cluster: ClusterSpec, fitting: Sequence[FoundEtcd]) -> bool:
@@ -99,17 +133,14 @@ def _is_ambiguous(cluster: ClusterSpec, fitting: Sequence[FoundEtcd]) -> bool:
     return not (isinstance(first.runner, StaticPod) or is_confirmable)
 
 
-def _ambiguity_refusal(cluster: ClusterSpec, node: str, fitting: Sequence[FoundEtcd]) -> Refused:
+def _ambiguity_refusal(cluster: ClusterSpec, node: str, fitting: Sequence[FoundEtcd]) -> SeveralEtcd:
     listed = ", ".join(
         f"{etcd.runner.key or 'a process'} with {etcd.data if etcd.has_volume else 'no volume'}"
         for etcd in fitting
     )
     example = fitting[0].runner.key
-    hint = f"choose one with --run-by or --data-dir: for example, add `--run-by {example}` to this command"
-    if not example:
-        hint = "choose one with --data-dir"
-    elif cluster.cluster_id is not None:
-        hint = (
-            f'choose one in the inventory, as in `attach: {{members: {{{node}: {{run_by: "{example}"}}}}}}`'
-        )
-    return Refused(f"{node}: several etcd are here: {listed}", hint)
+    place = f'run_by: "{example}"' if example else f'data_dir: "{fitting[0].data}"'
+    hint = f"choose one in the inventory, as in `attach: {{members: {{{node}: {{{place}}}}}}}`"
+    refusal = SeveralEtcd(Coded("several-etcd", f"{node}: several etcd are here: {listed}"), hint)
+    refusal.candidates = fitting
+    return refusal

@@ -1,6 +1,6 @@
 """Prepare a session for a cluster that we do not manage. A host belongs to it if its data has the cluster's ID."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import closing
 from dataclasses import replace
 from functools import partial
@@ -77,8 +77,13 @@ def follow_cluster_id(session: Session) -> None:
             session.ui.warn(str(problem))
 
 
-def find_members(session: Session) -> tuple[Session, dict[str, AttachedMember]]:
-    """Return the session without the hosts that have no member, and the members of the other hosts."""
+def find_members(
+    session: Session, refuse: Callable[[Mapping[str, Problem]], None] = lambda problems: None
+) -> tuple[Session, dict[str, AttachedMember]]:
+    """Return the session without the hosts that have no member, and the members of the other hosts.
+
+    `refuse` is told first why those hosts have none.
+    """
     cluster = session.cluster
     with_pending_change: list[str] = []
 
@@ -91,6 +96,7 @@ def find_members(session: Session) -> tuple[Session, dict[str, AttachedMember]]:
         return with_access(cluster, host, member)
 
     members, problems = session.fleet.ask_all(find, "look for etcd")
+    refuse(problems)
     if problems and not members:
         raise gather(problems, "look for etcd")
     for name, member in members.items():

@@ -69,7 +69,7 @@ def attach_members(tmp_path, monkeypatch):
         observer = SimpleNamespace(version=lambda state: Version(3, 6, 18))
         monkeypatch.setattr(Fleet, "connect", lambda *_, **__: (Fleet({}), {}))
         monkeypatch.setattr(attach.Session, "require_a_host", lambda _: None)
-        monkeypatch.setattr(attach, "find_members", lambda session: (session, members))
+        monkeypatch.setattr(attach, "find_members", lambda session, refuse: (session, members))
         session = SimpleNamespace(observe=lambda: state, observer=observer)
         monkeypatch.setattr(attach, "connect_members", lambda *_: session)
         request = LookRequest("prod", hosts, SshFlags(), None)

@@ -2,6 +2,7 @@
 
 import base64
 import json
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -70,8 +71,11 @@ def candidates(output):
     return list(HostScan(output).candidates())
 
 
-def find(output, files=None, **remembered):
-    """Locate the member of n1 from a scan's output. The host has `files`, and the inventory has `remembered`."""
+def find(output, files=None, *, attaching=False, **remembered):
+    """Locate the member of n1 from a scan's output. The host has `files`, and the inventory has `remembered`.
+
+    While `attaching`, the cluster's ID is not known yet.
+    """
 
     def run(command):
         if command.script == scripts.load("attach/find"):
@@ -84,4 +88,7 @@ def find(output, files=None, **remembered):
     inventory = 'cluster: c\nmanaged: false\ncluster_id: a\nversion: "3.6.18"\nnodes: {n1: 192.0.2.1}\n'
     if remembered:
         inventory += f"attach: {json.dumps({'members': {'n1': remembered}})}"
-    return locate(reader.parse(inventory, Path("inventory.yaml")), SimpleNamespace(name="n1", run=run)).etcd
+    cluster = reader.parse(inventory, Path("inventory.yaml"))
+    if attaching:
+        cluster = replace(cluster, cluster_id=None)
+    return locate(cluster, SimpleNamespace(name="n1", run=run)).etcd

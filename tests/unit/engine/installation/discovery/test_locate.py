@@ -109,6 +109,38 @@ def test_no_etcd_and_two_equal_ones_are_refused():
             find(container("a", pid=pid_a) + container("b", pid=pid_b))
 
 
+def etcd_unit(service, name, port, pid=0, more=""):
+    command = f"/usr/bin/etcd --name {name} --data-dir /var/lib/{service} --listen-client-urls http://0.0.0.0:{port} {more}"
+    running = process(*command.split(), pid=pid, cgroup=f"0::/system.slice/{service}.service") if pid else ""
+    return running + unit(command, pid=pid, name=f"{service}.service")
+
+
+@pytest.mark.parametrize("main_pid", [0, 7])
+@pytest.mark.parametrize("events_pid", [0, 14])
+def test_attach_does_not_choose_between_two_clusters(main_pid, events_pid):
+    """Neither the default port decides, nor which of them runs, nor a member that has the host's name."""
+    host = etcd_unit("etcd", "n1", 2379, main_pid) + etcd_unit("etcd-events", "n1-events", 2383, events_pid)
+    with pytest.raises(Refused) as refusal:
+        find(host, attaching=True)
+    assert refusal.value.code == "several-etcd"
+    assert [etcd.runner.key for etcd in refusal.value.candidates] == ["etcd.service", "etcd-events.service"]
+    for service in ("etcd.service", "etcd-events.service"):
+        assert find(host, attaching=True, run_by=service).runner.key == service
+
+
+@pytest.mark.parametrize(
+    "other",
+    [
+        etcd_unit("leftover", "default", 2379),
+        etcd_unit("fellow", "n2", 2381, 14, "--initial-advertise-peer-urls http://a:2382"),
+    ],
+    ids=["leftover", "fellow member"],
+)
+def test_attach_needs_no_choice_if_the_host_has_one_cluster(other):
+    member = etcd_unit("etcd", "n1", 2379, ETCD_PID, "--initial-cluster n1=http://a:2380,n2=http://a:2382")
+    assert find(other + member, attaching=True).runner.key == "etcd.service"
+
+
 def test_what_is_observed_wins_over_the_inventory():
     assert find(container(), run_by="docker:store", data_dir="/former").data == "/srv/store"
     assert find(container(), run_by="former.service", data_dir="/srv/store").runner.key == "docker:store"
