@@ -1,6 +1,6 @@
 # Your hosts, for `deploy`. `help every-key` shows all other keys.
 cluster: prod  # cannot be changed later
-version: "3.7.5"
+version: "3.7.5"  # the default (3.7.5) is only for a new cluster
 nodes:  # each member's name, and its host's address
   n1: 192.0.2.101
   n2: 192.0.2.102

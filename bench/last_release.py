@@ -1,6 +1,5 @@
 """Measure the common tasks of this checkout and of the last release, in turn on the same nodes."""
 
-import shutil
 from dataclasses import replace
 
 from tests import released
@@ -37,7 +36,6 @@ def _compile(bench: Bench, program: Program) -> None:
 def _measure_tasks(bench: Bench, program: Program, version: str) -> None:
     bench.reset_nodes()
     program.forget()
-    shutil.rmtree(program.inventory.with_name("backups"), ignore_errors=True)
     bench.measure(f"deploy, {version}", program.deploy())
     bench.measure(f"health, {version}", program.health())
     with bench.client() as client, writing(client):

@@ -86,8 +86,9 @@ class Program:
         return (*self.argv, "--help")
 
     def forget(self) -> None:
-        """Remove its certificates and its journal: the next deploy starts from nothing."""
-        shutil.rmtree(self.inventory.parent / "certs", ignore_errors=True)
+        """Remove its certificates, its backups and its journal: the next deploy starts from nothing."""
+        for folder in ("certs", "backups"):
+            shutil.rmtree(self.inventory.with_name(folder), ignore_errors=True)
         journal_path(self.inventory).unlink(missing_ok=True)
 
     def first_turn_time(self) -> float:

@@ -1,7 +1,6 @@
 """Measure `backup` and `restore` of large databases beside plain ssh, and what clients see during a comparison."""
 
 import os
-import shutil
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
@@ -53,7 +52,6 @@ class Database:
         program = self.bench.program
         faults.reset(self.bench.watch.lab)
         program.forget()
-        shutil.rmtree(program.inventory.with_name("backups"), ignore_errors=True)
         self.bench.watch.run(program.deploy())
 
     def restore_by_ssh(self, snapshot: Callable[[int, Path], Path], keys: int) -> None:

@@ -23,6 +23,7 @@ from typing import Any
 
 from ..errors import Failed, UsageError
 from ..local import durable, presence
+from ..local.ci import is_ci
 from ..observed.state import clock
 from ..values.secret import redact_all
 from . import events
@@ -57,9 +58,10 @@ class Journal:
         """Record the user and the task. UsageError if the journal cannot be written; the task then does not start."""
         who = operator()
         fields = {"task": task, "cluster": cluster, "who": who, "pid": os.getpid(), "arguments": arguments}
+        in_ci = {"ci": True} if is_ci() else {}
         try:
             # This `clock` is the imported, monotonic one. `self._clock` gives the time of day.
-            self._append("start", **fields, clock=round(clock(), 3), boot=boot())
+            self._append("start", **fields, clock=round(clock(), 3), boot=boot(), **in_ci)
         except BlockingIOError as error:
             raise Failed(
                 f"{self._path}: cannot write the journal: {error.strerror}",

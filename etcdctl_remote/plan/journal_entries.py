@@ -23,7 +23,7 @@ _NAMES_BY_TYPE: dict[type | tuple[type, ...], str] = {
     str: "run at event task cluster who boot host step title text error message release cluster_id name sha256 manifest why "
     "kind code member_id log_id decision data wal taken_at lost_keys url",
     int: "pid exit changes number total revision before after acknowledged lost fell_from",
-    bool: "accepted drilled copies_store",
+    bool: "accepted ci drilled copies_store",
     (int, float): "clock seconds longest_gap",
     dict: "arguments",
     list: "stages hosts runs added gone",

@@ -34,6 +34,7 @@ SCRIPTS_WITHOUT_OUTPUT = (
     "observe/connections",
     "backups/list_aside",
     "deploy/moved",
+    "backups/sizes",
 )
 
 

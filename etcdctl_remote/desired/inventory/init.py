@@ -17,13 +17,16 @@ from .ssh_target import SshTarget
 TEXT = """\
 # Your hosts, for `deploy`. `help every-key` shows all other keys.
 cluster: {cluster}  # cannot be changed later
-version: "{version}"
+version: "{version}"{remark}
 nodes:  # each member's name, and its host's address
 {nodes}
 {ssh}\
 backup:
   schedule: 6h  # the hosts take a backup this often
 """
+DEFAULT_VERSION = "# the default ({}) is only for a new cluster"
+"""Marks a version that nobody chose. It has the number, so an edit of the value ends it. It is in the file, and not in
+the journal, because a CI job gets only the file."""
 NO_USER = """\
 # ssh:  # needed only if `ssh ADDRESS` does not log in
 #   user: ops  # root, or a user with sudo
@@ -76,6 +79,7 @@ def new_inventory(
     return TEXT.format(
         cluster=quote_yaml(cluster),
         version=release.removeprefix("v"),
+        remark="" if version else f"  {DEFAULT_VERSION.format(release)}",
         ssh=f"ssh:\n{ssh}" if ssh else NO_USER,
         nodes="\n".join(lines),
     )

@@ -15,6 +15,7 @@ from .gap import Gap
 from .phases import DeployPhase, Leave, Outlook
 from .starting_point import first_outlook
 from .title import count_settings, title
+from .unchosen_version import unchosen_upgrade
 
 
 def close_gap(session: Session, consent: Consent, gap: Gap, due: Due) -> Plan:
@@ -42,7 +43,7 @@ def _forecast(in_order: Sequence[DeployPhase], outlook: Outlook, gap: Gap) -> Pl
         refuse_unfinishable(outlook.session, plan, before)
         whole = whole.then(plan)
     summary = title(outlook.desired, gap, settings)
-    return replace(whole, title=summary).without_repeated_notes()
+    return replace(whole.then(unchosen_upgrade(outlook, gap)), title=summary).without_repeated_notes()
 
 
 def _run(session: Session, consent: Consent, in_order: Sequence[DeployPhase]) -> Iterator[Plan]:

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
+from ...engine.session.checkout import is_thrown_away
 from ...engine.session.session import Session
 from ...errors import UsageError
 from ...pki.clients import client_certificates
@@ -42,7 +43,9 @@ def choose_renewal(session: Session) -> RenewalChoice:
 
 
 def is_new_folder(cluster: ClusterSpec, this_run: str = "") -> bool:
-    """Whether the journal shows no other run, as in the checkout of a CI job."""
+    """Whether the journal shows no other run, or only those of the same CI job."""
+    if is_thrown_away(cluster):
+        return True
     with suppress(UsageError):  # tasks that write report a journal that cannot be read
         return all(entry["run"] == this_run for entry in entries(read_lines(journal_path(cluster.source))))
     return True

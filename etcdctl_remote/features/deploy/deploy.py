@@ -4,6 +4,7 @@ Dangers, and what is done about them:
 
 - A host may hold another cluster's data, or a member may have lost its own. Both are refused before
   anything is planned (`rollout/checks/`).
+- Blank hosts may be those of a cluster that has lost its data, and a CI job throws its store away: see `founding.py`.
 - A restart makes a member unavailable. Each one waits behind the quorum gate, and new certificates, links and
   settings are tried before the first.
 - The run may be killed anywhere. Certificates are saved before a host gets them, and the next run
@@ -163,21 +164,24 @@ def _deploy_with_move_to_tls(
     return _check_and_confirm(session, consent, first, state, plan, roll_out_twice)
 
 
-def _former_cluster_note(session: Session, desired: DesiredState, state: ClusterState) -> str:
-    """Say how to bring back an earlier cluster's data. `destroy` keeps the CAs, so with new CAs look only for backups."""
+def _about_first_deploy(session: Session, desired: DesiredState, state: ClusterState) -> Plan:
+    """Name the dangers, and how to bring back a destroyed cluster. `destroy` keeps the CAs, so new ones have no undo."""
     from .former_backups import backups_note  # noqa: PLC0415 (only a first deploy needs them)
+    from .founding import founding_dangers  # noqa: PLC0415
     from .past_destroys import destroyed_note  # noqa: PLC0415
 
+    plan = founding_dangers(session)
     destroyed = None if desired.generation.new_authorities else destroyed_note(session, state)
-    return str(destroyed or backups_note(desired.cluster) or "")
+    way_back = destroyed or (None if plan.objection else backups_note(desired.cluster))
+    return plan.with_notes([str(way_back)] if way_back else [])
 
 
 def with_notes(
     plan: Plan, session: Session, desired: DesiredState, state: ClusterState, package_notes: Iterable[str]
 ) -> Plan:
-    """Add notes on distribution packages, unsigned certificates, backups of a former cluster, and http."""
+    """Add notes on distribution packages, unsigned certificates and http, and the dangers of a first deploy."""
     plan = with_signing_notes(plan.with_notes(package_notes), desired)
     plan = plan.with_notes(open_metrics(desired, state))
-    if plan and not state.formed and (note := _former_cluster_note(session, desired, state)):
-        return plan.with_notes([note])
+    if plan and not state.formed:
+        plan = plan.then(_about_first_deploy(session, desired, state))
     return enable_tls.with_notes(plan, desired, state)

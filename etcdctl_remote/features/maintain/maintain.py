@@ -33,6 +33,7 @@ from ..backups.list import Listings, StoreListing
 from ..backups.locations.open import Ask, open_backup_stores
 from ..backups.publish import SavedBackup
 from ..backups.stored.provenance import Provenance, read_provenance
+from ..backups.unkept import about_unkept, as_kept
 from ..backups.vanished import find_vanished, record_changes
 from ..certificates import metrics
 from ..certificates.list import certs
@@ -126,10 +127,11 @@ def maintain(cluster: ClusterSpec, run: Procedures, metrics_file: Path | None, *
 
     report.findings[:0] = look.findings()
     report.findings.extend(findings.about_backups(listings, backup_follows=dry_run and report.backup_due))
+    report.findings.extend(about_unkept(cluster))
     if metrics_file and not dry_run:
         with report.attempt("writing the metrics"):
             of_certificates = metrics.exposition(look.certificates) if look.certificates else ""
-            prometheus.write(metrics_file, of_certificates + backups.exposition(listings))
+            prometheus.write(metrics_file, of_certificates + backups.exposition(as_kept(cluster, listings)))
     return report
 
 

@@ -11,6 +11,7 @@ from datetime import UTC, datetime, timedelta
 
 from ...desired.inventory.model import Version
 from ...engine.session.cache import work_folder
+from ...engine.session.checkout import unkept_locations
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
 from ...errors import Failed, Problem
@@ -32,9 +33,9 @@ RECENT = timedelta(days=1)
 @dataclass(frozen=True)
 class FirstBackup:
     stores: tuple[BackupStore, ...] = ()
-    """The backup locations that answer."""
+    """The backup locations that answer, and that outlast the run."""
     failures: tuple[str, ...] = ()
-    """Why the others do not."""
+    """Why the others are left out."""
     earlier: Manifest | None = None
     """The backup of the half-done change that this run continues. It then needs no new one."""
     with_pki: bool = False
@@ -67,10 +68,13 @@ def prepare_backup(session: Session, running: Collection[Version]) -> FirstBacku
     refuse_locked_out(cluster)
     provenance = read_provenance(cluster)
     stores = []
-    failures = []
+    unkept = unkept_locations(cluster)
+    failures = [f"{place} is thrown away with the checkout of this CI job" for place in unkept]
     earlier: list[Manifest] = []
     newest: list[Manifest] = []
     for place in cluster.backup.to:
+        if place in unkept:
+            continue
         try:
             store = open_backup_store(place, cluster.source, session.ui.password)
             listing = read_listing(store, cluster.name, provenance)

@@ -120,11 +120,20 @@ def catch_up(session: Session, policy: TaskPolicy, records: Records) -> None:
     try:
         if copy and _is_needed(session, records, copy) and not _has_unshared_state(session, records):
             session.ui.tell(f"took the newer certificate store {copy.name}: {_take(session, records, copy)}")
+            _follow_destroy(session, records)
     except Problem as problem:
         hint = f"; {problem.hint}" if problem.hint else ""
         session.ui.warn(f"the shared certificate store was not taken: {problem.what}{hint}")
     if policy.backup and not presence.exists(root) and records.last and records.last.shared:
         raise _unvouched_refusal(session, records)  # the restore would make new CAs
+
+
+def _follow_destroy(session: Session, records: Records) -> None:
+    """Change the store as a finished `destroy` has changed its own. The hosts vouch only for the one from before."""
+    is_clean = not (records.unasked_hosts or any(host.directory for host in records.hosts.values()))
+    was_destroyed = records.last and records.last.by.task == "destroy" and not records.unfinished
+    if is_clean and was_destroyed and not records.running and (generation := session.certs.load()):
+        session.certs.save(generation.with_new_token())
 
 
 def restore_from_shared(session: Session, policy: TaskPolicy) -> str:

@@ -22,6 +22,7 @@ from ...features.clients.last_endpoint import LastEndpoint
 from ...features.clients.part import ClientsPart
 from ...features.compare.part import RevisionsPart
 from ...features.converge.renewal import choose_renewal
+from ...features.deploy.destroy_mark_part import DestroyMarkPart
 from ...features.patroni.part import PatroniPart
 from ...features.recovery.ending import ClosingPart, ClusterIdPart, VerificationPart
 from ...features.recovery.newer_data_part import NewerDataPart
@@ -69,6 +70,8 @@ def _run(
         note if note and note.work_left and policy.task == finishing_task(cluster, note) else None
     )
     is_rebuild = policy.rebuilds or unfinished is not None
+    is_destroy = policy.task == "destroy" and not policy.rebuilds  # its undo is a rebuild
+    has_blank_hosts = not all(host.directory for host in session.records.hosts.values())
     # The changes from another operator's folder that this task would revert, because our inventory lacks them.
     reverts = inventory_check.reverted_by_task(policy, inventory_check.unseen_changes(session))
     history = HistoryPart(session, policy, is_rebuild=is_rebuild)
@@ -76,6 +79,8 @@ def _run(
     def parts() -> Iterator[Part]:
         if managed:
             yield history
+        if managed and (is_destroy or unfinished or (is_rebuild and has_blank_hosts)):
+            yield DestroyMarkPart(is_destroy)
         if not policy.rebuilds:
             yield NewerDataPart(session)
         if policy.leaves_out_retired and cluster.retired_nodes:

@@ -56,7 +56,7 @@ only-voter, other-version, outage, password-change-unfinished, patroni-paused, p
 quota-nearly-full, replaceable, restart-pending, restarting, restore-leftovers, restore-unfinished, revision-fell,
 change-running, change-unfinished, keys-still-work, last-endpoint, limits-need-auth, revocation-unfinished,
 schedule-failed, schedule-incomplete, security-holes, serves-alone, several-clusters, keys-not-found, other-history,
-several-etcd,
+no-backup, several-etcd,
 node-leaving, renewal-left, separate-changes, spare-in-use, start-unguarded,
 store-missing, store-not-shared, store-outdated, tls-differs, told-to-stop, too-few-voters, too-slow, unhealthy,
 unit-disabled, unknown-data, unknown-version, unreachable, upgrade-unfinished, v2-clients, v2-keys,
@@ -73,6 +73,7 @@ apiserver, breaks-objects, brings-back, deletes-backups, deletes-dependents, del
 gives-up-writes, known-bugs, lets-in, locks-out, maybe-zombie, no-backup, no-tls, not-compared,
 other-manager, plain-clients, repeats-restore, reverts-access, revisions-go-back, serves-alone,
 several-deletions, stale-leader, starts-empty,
+loses-store, unchosen-upgrade,
 unknown-encryption-key, unknown-serial, unread-backups, unverified-backup, v2-keys
 """
 CHECKS = """

@@ -2,6 +2,7 @@
 
 import pytest
 
+from etcdctl_remote.desired.inventory.init import DEFAULT_VERSION
 from tests.simulation.endings import deployed_site
 from tests.unit.features.converge.commits import (
     NEW,
@@ -18,6 +19,7 @@ from tests.unit.features.converge.commits import (
     versions,
 )
 
+NODES = ("n1", "n2", "n3")
 WITH_RELOAD = "billing: {reload: systemctl reload billing, "
 
 
@@ -105,3 +107,51 @@ def test_a_store_that_may_be_thrown_away_is_not_renewed(site, monkeypatch):
     steps = list(site.world.done)
     assert "its store may be thrown away" in site.run_as_script("deploy -y").err
     assert site.world.done == steps
+
+
+@pytest.mark.parametrize("line", ["deploy", f"upgrade --to {NEW}"])
+def test_a_backup_that_ends_with_the_job_is_none(site, monkeypatch, line):
+    if line == "deploy":
+        site.edit(OLD, NEW)
+    check_out(site, keep_store=True)
+    monkeypatch.setenv("CI", "true")
+    assert "--allow no-backup" in refusal(site, f"{line} -y")
+    site.edit("nodes:\n", "backup: {to: [backups, ../nas]}\nnodes:\n")
+    assert site.run_as_script(f"{line} -y").code == 0, site.transcript[-1]
+    assert set(versions(site).values()) == {NEW}
+
+
+def test_a_new_checkout_deploys_again_after_a_destroy(site):
+    """The hosts vouch only for the store from before the destroy, which has the clients' secrets and records a cluster."""
+    share(site)
+    site.must("destroy")
+    site.world = World({name: site.world.machines[name] for name in NODES}, clients=site.world.clients)
+    check_out(site)
+    assert site.run_as_script("deploy -y").code == 0, site.transcript[-1]
+    site.must("plan")
+
+
+def with_version_of_init(site):
+    """Write the line that `init` writes on a day when NEW is the newest version."""
+    site.edit(f'version: "{OLD}"', f'version: "{NEW}"  {DEFAULT_VERSION.format(NEW)}')
+
+
+def test_the_default_of_init_is_no_wish_to_upgrade(site):
+    with_version_of_init(site)
+    error = refusal(site, "deploy --confirm demo")
+    assert "--allow unchosen-upgrade" in error
+    assert f'`version: "{OLD}"`' in error
+    site.edit(f'version: "{NEW}"', f'version: "{OLD}"')
+    site.must("plan")
+
+
+@pytest.mark.parametrize("line", [f"upgrade --to {NEW} -y", "deploy --confirm demo --allow unchosen-upgrade"])
+def test_the_default_of_init_can_be_chosen(site, line):
+    with_version_of_init(site)
+    assert site.run_as_script(line).code == 0, site.transcript[-1]
+    assert set(versions(site).values()) == {NEW}
+
+
+def test_an_edit_of_the_default_is_a_choice(site):
+    site.edit(f'version: "{OLD}"', f'version: "{NEW}"  {DEFAULT_VERSION.format(OLD)}')
+    deploy(site)
