@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session.session import Session
-from ...observed.state import ClusterState
+from ...observed.state import ClusterState, HostState
 from ...values.finding import Finding
 from ...values.fix import run, when
 from ..backups.known import KnownBackup, on_hosts
@@ -13,6 +13,9 @@ from ..backups.schedule import LATE_AFTER_INTERVALS, is_late, most_common_schedu
 from ..backups.schedule_part import mending_task
 from ..backups.stored.on_nodes import OnNode, read_node_schedule
 from ..backups.timer_backups import TimerBackups
+
+NO_MEMBER = "this member does not respond"
+"""What the timer's script logs if it finds no etcd."""
 
 
 def judge_schedule(session: Session, state: ClusterState) -> tuple[list[KnownBackup], list[Finding]]:
@@ -35,6 +38,8 @@ def _faults(cluster: ClusterSpec, state: ClusterState, on_nodes: Mapping[str, On
         yield Finding("schedule-incomplete", message, run(mending_task(cluster)))
     failed = [node for node in serving if node.failed]
     for node in failed:
+        if _found_member_stopped(node, state.hosts[node.node]):
+            continue
         message = f"{node.node}: its last scheduled backup failed ({node.last_line or node.result})"
         yield Finding("schedule-failed", message, when("once the cause is gone", run("backup.schedule")))
     schedule = most_common_schedule(on_nodes)
@@ -45,3 +50,10 @@ def _faults(cluster: ClusterSpec, state: ClusterState, on_nodes: Mapping[str, On
         yield Finding(
             "schedule-failed", message, run("backup.schedule").which("takes one, or shows why it cannot")
         )
+
+
+def _found_member_stopped(node: OnNode, host: HostState) -> bool:
+    """Whether the last run failed only because it came before the member's start, as during a planned `stop`."""
+    if node.last_line_at is None or host.unit.age is None or not node.last_line.startswith(NO_MEMBER):
+        return False
+    return node.last_line_at.timestamp() <= host.clock - host.unit.age

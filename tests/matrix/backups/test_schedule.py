@@ -176,6 +176,13 @@ def test_shell_code_in_a_members_answer_is_not_executed(lab: Lab) -> None:
     assert not [name for name, files in backup_files(lab).items() if "owned" in files]
 
 
+def test_a_timer_that_fired_during_a_planned_stop_is_no_failure(lab: Lab) -> None:
+    drive.must(lab, "stop", "--confirm", lab.name)
+    assert {result for result, _ in fire_timers(lab).values()} == {"exit-code"}
+    drive.must(lab, "start", "-y")
+    assert drive.document(lab, "status")["advice_codes"] == []
+
+
 @contextmanager
 def full_disks(lab: Lab) -> Iterator[None]:
     """Give the backups of each node a file system of their own, and fill it."""
