@@ -5,7 +5,7 @@ Any other work stays there, until `unfinished/recorded.py` sees that nothing of 
 
 from ...engine.rollout.pending_change import PendingChange, Task
 from ...engine.session.task_policy import TaskPolicy
-from ...values.ending import Ending
+from ...values.ending import UNRECORDED, Ending
 
 VERSION_TASKS = ("upgrade", "downgrade")
 OUTAGES = ("stop", "destroy")
@@ -19,6 +19,8 @@ def takes_over(policy: TaskPolicy, earlier: Ending) -> bool:
         return True
     if policy.rebuilds and not policy.undoes:
         return earlier.task not in ON_THE_HOSTS
+    if earlier.has(UNRECORDED) and policy.task == "start":  # the way to give up a `reboot --run`
+        return True
     if earlier.task in OUTAGES:
         return policy.task in ("start", "deploy", earlier.task)
     return policy.ending is not None and _replaces(policy.ending, earlier)

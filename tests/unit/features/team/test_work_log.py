@@ -132,3 +132,9 @@ def test_a_record_of_a_released_version_counts_as_ended(tmp_path):
 )
 def test_a_later_run_takes_over_only_the_work_that_it_finishes_or_gives_up(later, earlier, expected):
     assert takes_over(replace(RESTART, task=later.task, ending=later), earlier) is expected
+
+
+@pytest.mark.parametrize("has_command", [False, True])
+def test_start_gives_up_a_reboot_only_if_its_command_may_be_unwanted(has_command):
+    start = replace(RESTART, task="start", ending=None)
+    assert takes_over(start, Ending.of("reboot", run=has_command)) is has_command
