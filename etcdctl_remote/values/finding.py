@@ -49,6 +49,8 @@ class Trait(Flag):
     CLIENT_PORT = auto()
     BLOCKS_CLIENTS = auto()
     """No client can connect, although the member listens for clients."""
+    CAN_WAIT = auto()
+    """Nothing is at risk until somebody acts, so `maintain` sends no mail for it."""
 
 
 @dataclass(frozen=True)
@@ -74,7 +76,7 @@ class Finding:
     basis: Basis = Basis.SEEN
     layer: Layer = Layer.MEMBER
     topic: str = ""
-    """The file, setting or port that it is about. `status` shows only the first finding for a node's topic."""
+    """The file, setting, port or inventory key that it is about. `status` shows the first finding for a node's topic."""
     log: tuple[str, ...] = ()
     """The lines of etcd's log from which it follows."""
     evidence: tuple[Clue, ...] = ()

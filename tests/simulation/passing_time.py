@@ -51,21 +51,27 @@ class Calendar:
 
 def deployed_calendar(folder: Path, monkeypatch, sections: str = "") -> Calendar:
     """Deploy three members with two clients. `sections` are added to the inventory."""
-    names = ("n1", "n2", "n3")
-    machines = {name: Machine(name, f"https://10.0.0.{name[1:]}:2380") for name in names}
-    world = SiteWorld(machines, clients={"db1": ClientHost(), "app1": ClientHost()})
+    calendar = blank_calendar(SiteWorld, folder, monkeypatch)
+    nodes = "".join(map(node_line, calendar.terminal.world.machines))
+    text = INVENTORY.format(version="3.6.14", auth="true") + nodes + sections
+    (calendar.terminal.folder / "inventory.yaml").write_text(text)
+    calendar.terminal.must("deploy")
+    return calendar
+
+
+def blank_calendar(kind: type[SiteWorld], folder: Path, monkeypatch) -> Calendar:
+    """Return three blank hosts, and two for clients."""
+    machines = {name: Machine(name, f"https://10.0.0.{name[1:]}:2380") for name in ("n1", "n2", "n3")}
+    world = kind(machines, clients={"db1": ClientHost(), "app1": ClientHost()})
     calendar = Calendar(open_terminal(world, folder / "work", monkeypatch))
+
+    def probe_ports(cluster, generation, host):
+        return calendar.terminal.world.observe({}, [host.name]).hosts[host.name].wire
+
     _move_clock(calendar, monkeypatch.setattr)
     _serve_snapshots(calendar, monkeypatch.setattr)
     monkeypatch.setattr(Observer, "certificates", READ_CERTIFICATES)
-    monkeypatch.setattr(
-        wire,
-        "probe_ports",
-        lambda cluster, generation, host: world.observe({}, [host.name]).hosts[host.name].wire,
-    )
-    text = INVENTORY.format(version="3.6.14", auth="true") + "".join(map(node_line, names)) + sections
-    (calendar.terminal.folder / "inventory.yaml").write_text(text)
-    calendar.terminal.must("deploy")
+    monkeypatch.setattr(wire, "probe_ports", probe_ports)
     return calendar
 
 

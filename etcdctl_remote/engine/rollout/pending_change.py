@@ -184,12 +184,15 @@ def unfinished_advice(
     """Name the command of every open change, even if all of its nodes are voters or gone.
 
     The note of a removal is on a voter that stays. If that voter missed the task's end, the note is stale: `removed_nodes`
-    names the nodes whose removal is known to have ended.
+    names the nodes whose removal is known to have ended. The addition of a node with `remove: true` is given up.
     """
     by_node = advice(cluster, state)
     notes = (note for note in read(state) if note.is_open(state) and note.names.isdisjoint(by_node))
     others = (note for note in notes if not (note.task is Task.REMOVE and note.name in removed_nodes))
-    return [*by_node.values(), *(_unfinished(note) for note in others)]
+    wanted = (note for note in others if note.joining not in cluster.leaving)
+    given_up = {name for note in read(state) if note.joining in cluster.leaving for name in note.names}
+    of_nodes = (finding for name, finding in by_node.items() if name not in given_up)
+    return [*of_nodes, *(_unfinished(note) for note in wanted)]
 
 
 def command_to_join(state: ClusterState, node: str) -> str:

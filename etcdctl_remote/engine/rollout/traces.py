@@ -6,7 +6,8 @@ A task looks for unfinished changes only after it has seen such a trace, so the 
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
 from ...observed.diagnosis.mixed_versions import downgrade_target
-from ...observed.state import ClusterState, Data
+from ...observed.member.matching import outsiders
+from ...observed.state import ClusterState, Data, HostState
 from . import restore_state
 from .checks.release import version_of
 
@@ -18,8 +19,14 @@ def trace_paths(cluster: ClusterSpec) -> tuple[str, ...]:
 
 def versions_on_hosts(cluster: ClusterSpec, state: ClusterState) -> dict[str, Version]:
     """Return the version of each member, also of one that has lost its data: its marker file shows that it was a member."""
-    members = (host for host in state.hosts.values() if host.marker or host.data is Data.MEMBER)
+    members = (host for host in _listed_hosts(cluster, state) if host.marker or host.data is Data.MEMBER)
     return {host.node: version for host in members if (version := version_of(cluster.paths.etcd, host))}
+
+
+def _listed_hosts(cluster: ClusterSpec, state: ClusterState) -> list[HostState]:
+    """Leave out the hosts that are known to be no members, such as a removed one that has returned with its old etcd."""
+    outside = outsiders(cluster, state)
+    return [host for name, host in state.hosts.items() if name not in outside]
 
 
 def has_traces(cluster: ClusterSpec, state: ClusterState) -> bool:
@@ -36,5 +43,5 @@ def has_traces(cluster: ClusterSpec, state: ClusterState) -> bool:
 
 def linked_releases(cluster: ClusterSpec, state: ClusterState) -> set[str]:
     """Collect the releases that the hosts would start next."""
-    links = (host.paths.get(cluster.paths.etcd) for host in state.hosts.values())
+    links = (host.paths.get(cluster.paths.etcd) for host in _listed_hosts(cluster, state))
     return {Layout.release_of(link.target or "") for link in links if link} - {""}

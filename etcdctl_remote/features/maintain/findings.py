@@ -1,12 +1,13 @@
 """Pick from the reports of other tasks what needs a person, each with its fix. Pure."""
 
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 
 from ...errors import Problem
 from ...observed.certificates.report_model import APPLICATION, MILD, CertReport, Row, Validity, restated
 from ...pki.reasons import needs_attention
 from ...plan.step import Plan
-from ...values.finding import Finding
+from ...values.finding import Finding, Trait
 from ...values.fix import Fix, by_hand, run, see
 from ...values.quantities import age
 from ..backups.list import Listings, StoreListing
@@ -21,6 +22,11 @@ HARMLESS = frozenset({
 """The advice of `status` that is no reason for a mail every hour, while the cluster is healthy."""
 
 
+LASTING = frozenset({"alarm", "quota-nearly-full", "few-inodes", "unreachable"})
+"""The findings that a running change does not explain. All others wait for the next run, which sees its result."""
+TAKES_HOSTS_AWAY = ("reboot", "readdress")
+
+
 def describe_failure(work: str, problem: Problem) -> Finding:
     hosts = "".join(f"; {host}: {text}" for host, text in problem.hosts.items())
     return Finding(problem.code, f"{work} failed: {problem.message}{hosts}", by_hand(problem.hint))
@@ -29,8 +35,11 @@ def describe_failure(work: str, problem: Problem) -> Finding:
 def about_health(status: Status) -> list[Finding]:
     """Take the findings of `status`, except on certificates that are only due: `about_certificates` judges those."""
     findings = [finding for finding in status.findings if finding.code != "certificate-expiring"]
-    serious = [finding for finding in findings if finding.code not in HARMLESS]
-    if status.state == "healthy":
+    serious = [each for each in findings if not (each.code in HARMLESS or each.has(Trait.CAN_WAIT))]
+    if status.changed_by:
+        lasting = LASTING - {"unreachable"} if status.changed_by in TAKES_HOSTS_AWAY else LASTING
+        return [finding for finding in serious if finding.code in lasting]
+    if status.state_as_deployed == "healthy":
         return serious
     state = Finding("unhealthy", f"{status.cluster} is {status.state}", see("status"))
     return findings if serious else [state, *findings]
@@ -53,11 +62,8 @@ def about_certificates(report: CertReport, status: Status | None) -> Iterator[Fi
     """Name wrong certificates and those that end soon, with one finding for each kind of flaw and its fix."""
     if report.damaged:
         yield Finding("wrong-certificate", f"the certificate store cannot be read: {report.damaged}")
-    explained = bool(status and status.state != "healthy")  # `status` says why a member shows none
     rows_by_flaw: dict[tuple[str, Fix], list[Row]] = {}
-    for row in report.rows:
-        if explained and row.verdict is Validity.NOT_SEEN and row.role != APPLICATION:
-            continue
+    for row in _without_explained_flaws(report.rows, status) if status else report.rows:
         if flaw := _urgent_flaw(row, report):
             rows_by_flaw.setdefault((flaw.code, flaw.fix), []).append(row)
     for (verdict, _), rows in rows_by_flaw.items():
@@ -68,6 +74,20 @@ def about_certificates(report: CertReport, status: Status | None) -> Iterator[Fi
             _names(rows),
             other_code="not-checked" if verdict == Validity.NOT_SEEN else "wrong-certificate",
         )
+
+
+def _without_explained_flaws(rows: Iterable[Row], status: Status) -> Iterator[Row]:
+    """Drop the flaws that `status` reports, or that only follow from this inventory or from a running change."""
+    explained = set[Validity]()
+    if status.state != "healthy" or status.gap.moves_ports:
+        explained.add(Validity.NOT_SEEN)
+    if status.changed_by:
+        explained = set(Validity) - {Validity.EXPIRING, Validity.EXPIRED}
+    for row in rows:
+        if row.role == APPLICATION:
+            yield row
+        elif row.node not in status.gap.astray:
+            yield replace(row, faults=tuple(flaw for flaw in row.faults if flaw.code not in explained))
 
 
 def _urgent_flaw(row: Row, report: CertReport) -> Finding | None:

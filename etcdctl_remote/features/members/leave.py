@@ -93,12 +93,18 @@ def uninstall_stages(leaver: Leaver, state: ClusterState) -> Iterator[Stage]:
     cluster = leaver.cluster
     node = leaver.target.node
     host = state.hosts.get(node.name) if node else None
-    if host and leaver.owns(host):
+    if host and (leaver.owns(host) or _is_half_added(cluster, host)):
         steps = uninstall_steps(cluster, host, leaver.stamp, delete_data=False)
         yield from stop_then_run(leaver, host, f"Uninstall {cluster.name} from {host.node}", steps)
     elif host and Layout.PENDING_CHANGE in host.paths and identity_of(cluster, host) is None:
-        # An interrupted `add-node` has left only its note: it writes that before any file that makes the host ours.
+        # Another etcd has been installed since an `add-node` was interrupted, so only the note is ours.
         yield Stage(f"Give up the addition of {host.node}", (pending_change.delete_step(host.node),))
+
+
+def _is_half_added(cluster: ClusterSpec, host: HostState) -> bool:
+    """Whether an addition has written its note, and perhaps the keys, but not yet the unit that makes the host ours."""
+    has_no_etcd = not host.unit.fragment and host.unit.idle and host.data.blank
+    return Layout.PENDING_CHANGE in host.paths and has_no_etcd and identity_of(cluster, host) is None
 
 
 def stop_then_run(leaver: Leaver, host: HostState, title: str, steps: Sequence[Step]) -> Iterator[Stage]:

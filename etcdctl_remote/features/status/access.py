@@ -1,19 +1,25 @@
 """What `status` says about access that should be closed: auth that is off, and passwords and keys that still work."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 from datetime import UTC, datetime
+from urllib.parse import urlsplit
 
 from ...desired.inventory.abilities import has_store
 from ...desired.inventory.client_limits import unenforced_limits
+from ...desired.inventory.model import ClusterSpec
 from ...engine.rollout.switch_certificates import started_before_revocation
 from ...engine.session.session import Session, ask_first_member
 from ...observed.clients.accounts import auth_is_on
 from ...observed.state import ClusterState
 from ...pki import left_behind, reading
+from ...pki.clients.client_certificates import departure_notes
 from ...pki.generation import Generation
+from ...pki.profiles import Kind
 from ...values.finding import Finding
-from ...values.fix import run
-from ..clients.departed import departed_notes
+from ...values.fix import by_hand, run
+from ...values.groups import grouped
+from ..clients.departed import departed_certificates
 from ..unfinished.passwords import password_changes
 
 
@@ -63,9 +69,37 @@ def open_access(session: Session, generation: Generation, state: ClusterState) -
     entries = left_behind.read_valid(reading.root_of(session.cluster), generation, datetime.now(UTC))
     working = [entry for entry in entries if entry.leaf.serial not in generation.revocations.serials]
     by_expiry = sorted(working, key=lambda entry: entry.leaf.not_after)
-    yield from departed_notes(session)
+    yield from _departed_clients(session)
+    yield from _unlisted_hosts(session.cluster, generation, state)
     for node, expiry in {entry.node: entry.leaf.not_after for entry in by_expiry}.items():
         problem = (
             f"the removed node {node} was not cleaned, and the keys on its host work until {expiry:%Y-%m-%d}"
         )
         yield Finding("keys-still-work", problem, run("certs.revoke", name=node))
+
+
+def _departed_clients(session: Session) -> Iterator[Finding]:
+    for name, entries in grouped((entry.name, entry) for entry in departed_certificates(session)).items():
+        yield from (replace(note, topic=f"clients.{name}") for note in departure_notes(entries))
+
+
+def _unlisted_hosts(cluster: ClusterSpec, generation: Generation, state: ClusterState) -> Iterator[Finding]:
+    """Name the nodes that were deleted from the inventory, and are no members, but that no removal has cleaned.
+
+    A removal drops a node's certificates from the store last, so the store still has theirs.
+    """
+    listed = {node.name for node in (*cluster.nodes, *cluster.retired_nodes)}
+    member_names = {member.name for member in state.members}
+    member_hosts = {
+        urlsplit(url).hostname for member in state.members if not member.name for url in member.peer_urls
+    }
+    for (node, kind), leaf in generation.leaves.items():
+        is_member = node in member_names or not member_hosts.isdisjoint(leaf.names)
+        if kind is Kind.PEER and node not in listed and not is_member and datetime.now(UTC) < leaf.not_after:
+            token_key = ", and `token.key`, which signs etcd's logins" if cluster.auth else ""
+            problem = (
+                f"{node} is no member and not in the inventory, but was not cleaned: its host may have an enabled unit, "
+                f"keys that work until {leaf.not_after:%Y-%m-%d}{token_key}"
+            )
+            fix = by_hand(f"put {node} back into the inventory with `remove: true`").then(run("deploy"))
+            yield Finding("keys-still-work", problem, fix)

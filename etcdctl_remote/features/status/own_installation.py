@@ -9,14 +9,15 @@ from ...desired.layout import Layout
 from ...engine.rollout import lost_certificates
 from ...engine.rollout.checks.host_setup import unguarded_starts
 from ...engine.rollout.checks.member_list import misnamed_nodes
+from ...engine.session.histories import FETCH
 from ...engine.session.session import Session
 from ...errors import NotOurs
 from ...observed.diagnosis.data_loss import never_deployed
 from ...observed.state import ClusterState
 from ...pki.generation import State
 from ...pki.rotation import unfinished_ca_notes
-from ...values.finding import ANY_MEMBER_FAULT, Finding, Layer, anywhere, consequences, in_layer
-from ...values.fix import by_hand, run, steps, when
+from ...values.finding import ANY_MEMBER_FAULT, Finding, Layer, Trait, anywhere, consequences, in_layer
+from ...values.fix import Fix, by_hand, run, steps, when
 from ..deploy.former_backups import backups_note
 from ..deploy.past_destroys import destroyed_note
 from ..team import inventory_check, store_check
@@ -43,12 +44,20 @@ def _other_owners(session: Session, state: ClusterState) -> Iterator[Finding]:
 
 
 def _on_hosts(session: Session, state: ClusterState) -> Iterator[Finding]:
-    yield from inventory_check.moved_elsewhere(session).values()
+    for move in inventory_check.moved_elsewhere(session).values():
+        yield replace(move, traits=Trait.CAN_WAIT)
     for name, finding in misnamed_nodes(session.cluster, state).items():
         yield replace(finding.of(name), yields_to=consequences([name], "cloned-host"))
     yield from (finding.on(name) for name, finding in unguarded_starts(state).items())
     for name in session.cluster.leaving if state.has_quorum else ():
-        yield Finding("node-leaving", f"{name} has `remove: true`, and is not removed yet", run("deploy"))
+        yield Finding(
+            "node-leaving",
+            f"{name} has `remove: true`, and is not removed yet",
+            run("deploy"),
+            topic=f"nodes.{name}",
+            explains=consequences([name], ANY_MEMBER_FAULT),  # nobody wants it repaired
+            traits=Trait.CAN_WAIT,
+        )
 
 
 def _in_store(session: Session, state: ClusterState) -> Iterator[Finding]:
@@ -78,10 +87,18 @@ def _outdated_folder(session: Session) -> Iterator[Finding]:
         )
     elif session.cluster.pki.shared and last and last.unshared:
         problem = "`pki.shared.at` lacks the newest certificate store"
-        yield Finding("store-not-shared", problem, run("deploy").which("writes it"))
+        traits = Trait.NONE if last.recipients else Trait.CAN_WAIT  # `pki.shared` is not deployed yet
+        yield Finding("store-not-shared", problem, run("deploy").which("writes it"), traits=traits)
     for revert in inventory_check.unseen_changes(session):
         if not node_of_address(revert.key):  # a move comes first instead
-            yield Finding("inventory-outdated", str(revert))
+            yield Finding("inventory-outdated", str(revert), _advise_fetching(revert), traits=Trait.CAN_WAIT)
+
+
+def _advise_fetching(revert: inventory_check.Revert) -> Fix:
+    if not revert.removes_node:
+        return by_hand(FETCH)
+    removal = by_hand("add it to this one with `remove: true`").then(run("deploy"))
+    return steps(FETCH, when("if that node is to leave", removal))
 
 
 def _without_tls(cluster: ClusterSpec) -> Iterator[Finding]:

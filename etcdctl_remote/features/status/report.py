@@ -1,13 +1,13 @@
 """What `status` reports, computed from one observation. Pure."""
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Literal
 
 from ...desired.inventory.model import ClusterSpec, Version
 from ...observed.certificates.report_model import EXPIRY_WINDOW
 from ...observed.data.copies import CopyRanking
-from ...observed.diagnosis.faults import Fault, diagnose, member_of_row
+from ...observed.diagnosis.faults import Fault, diagnose, is_ejected, member_of_row
 from ...observed.diagnosis.mixed_versions import version_key
 from ...observed.diagnosis.split import describe_split
 from ...observed.diagnosis.start_obstacles import fails_to_start
@@ -17,6 +17,7 @@ from ...observed.rows import alarms_by_member, outside_code, rows
 from ...observed.state import ClusterState, quorum
 from ...values.codes import Coded
 from ...values.finding import Finding, Layer
+from .inventory_gap import InventoryGap
 from .selection import select
 from .status_advice import advise
 
@@ -66,6 +67,9 @@ class Status:
     not_starting: tuple[str, ...] = ()
     """The members whose last start has failed."""
     protection: Protection | None = None
+    gap: InventoryGap = field(default_factory=InventoryGap)
+    changed_by: str = ""
+    """The task of another run that is changing the cluster now."""
 
     def has_expiring_certificate(self, row: StatusRow) -> bool:
         expiring = (finding for finding in self.findings if finding.code == "certificate-expiring")
@@ -91,6 +95,11 @@ class Status:
             return "down"
         has_quorum = None if self.tolerates is None else self.tolerates >= 0
         return cluster_state(has_quorum, self.alarms, all_healthy=not (self.unhealthy or self.revision_fell))
+
+    @property
+    def state_as_deployed(self) -> State:
+        """The state, if the rows that only this inventory makes look unhealthy do not count."""
+        return replace(self, unhealthy=tuple(set(self.unhealthy) - self.gap.astray)).state
 
 
 def status(
@@ -129,23 +138,12 @@ def _unhealthy(cluster: ClusterSpec, state: ClusterState, members: Collection[St
     return tuple(
         row.name
         for row in members
-        if _is_ejected(state, row) or (member_of_row(state, row) and has_fault(row))
+        if is_ejected(state, row) or (member_of_row(state, row) and has_fault(row))
     )
 
 
 def _does_not_start(state: ClusterState, row: StatusRow) -> bool:
-    return row.name in state.hosts and fails_to_start(state.hosts[row.name]) and not _is_ejected(state, row)
-
-
-def _is_ejected(state: ClusterState, row: StatusRow) -> bool:
-    """Whether a node was once a member, by its marker or a member's `--initial-cluster`, but is no longer listed."""
-    if not (row.node and state.members) or member_of_row(state, row):
-        return False
-    host = state.hosts.get(row.node)
-    marked = host and host.marker and host.marker.name == row.node
-    units = (other.installed for other in state.serving.values() if other.installed)
-    entries = (entry for unit in units for entry in unit.initial_cluster)
-    return bool(marked) or any(entry.startswith(f"{row.node}=") for entry in entries)  # NAME=URL
+    return row.name in state.hosts and fails_to_start(state.hosts[row.name]) and not is_ejected(state, row)
 
 
 def _may_have_unseen_quorum(cluster: ClusterSpec, state: ClusterState) -> bool:

@@ -26,13 +26,15 @@ from ..backups.fall_report import fall_finding, remember_fall
 from ..backups.known import KnownBackup, known_backups
 from ..backups.newer_records import newer_records
 from ..compare.revisions import observed_gap
+from ..team.inventory_check import unseen_changes
 from ..unfinished.in_etcd import has_our_pause
-from ..unfinished.running import describe_running
+from ..unfinished.running import changing_task, describe_running
 from . import fault_tolerance
 from .access import ask_about_auth, auth_faults, not_checked, open_access
 from .client_urls import try_client_urls
 from .connection_faults import connection_faults
 from .during_restore import advise_during_restore, unless_restoring
+from .inventory_gap import find_gap
 from .log_events import SLOW, Log
 from .own_installation import installation_findings
 from .protection import Protection, judge_protection
@@ -100,7 +102,9 @@ def status(session: Session) -> Status:
     result = report(session.cluster, state, cert_days, _formed_record(read.generation, state))
     _mention_slow_work(session, state, read.logs.result())
     stopped = find_told_to_stop(session, state, read.logs.result())
-    findings = select((*_about_cluster(session, facts, result.findings), *stopped))
+    outdated_keys = (revert.key for revert in unseen_changes(session))
+    gap = find_gap(session.cluster, state, session.records, outdated_keys)
+    findings = select(gap.applied_to((*_about_cluster(session, facts, result.findings), *stopped)))
     evidence = read.evidence.result()
     unwritable = {fault.node for fault in read.write_faults.result()}
     return replace(
@@ -114,6 +118,8 @@ def status(session: Session) -> Status:
         copies=facts.doubt.copies,
         revision_fell=bool(facts.fall),
         protection=_protection(session.cluster, read),
+        gap=gap,
+        changed_by=changing_task(session.records, datetime.now(UTC)),
     )
 
 

@@ -29,8 +29,9 @@ from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.health import StatusRow
 from ...observed.member import auth
 from ...observed.member.alarms import NOSPACE, active_alarms
+from ...observed.member.matching import outsiders
 from ...observed.state import ClusterState, Data, quorum
-from ...values.finding import Finding, Layer, anywhere, consequences
+from ...values.finding import Finding, Layer, Trait, anywhere, consequences
 from ...values.fix import NO_FIX, by_hand, run, steps, when
 from ...values.groups import grouped
 from ...values.quantities import size
@@ -102,7 +103,8 @@ def _needing_quorum(
     yield from (alarm.finding for alarm in active_alarms(state, rows))
     if moved := data_loss.readdressed_nodes(cluster, state):
         fix = run("readdress").remark("to move the members there")
-        yield Finding("new-address", f"the inventory has new addresses for {', '.join(moved)}", fix)
+        problem = f"the inventory has new addresses for {', '.join(moved)}"
+        yield Finding("new-address", problem, fix, traits=Trait.CAN_WAIT)
     elif allows(cluster, "readdress"):
         yield from outdated_peer_urls(cluster, state)
     yield from _of_kinds(faults, Fault.MEMBERSHIP)
@@ -220,7 +222,8 @@ def _auth_denials(cluster: ClusterSpec, state: ClusterState) -> Iterator[Finding
 
 
 def _mixed_versions(cluster: ClusterSpec, state: ClusterState) -> Iterator[Finding]:
-    nodes_by_version = grouped((endpoint.version, node) for node, endpoint in sorted(state.endpoints.items()))
+    members = sorted(state.endpoints.keys() - outsiders(cluster, state))
+    nodes_by_version = grouped((state.endpoints[node].version, node) for node in members)
     if len(nodes_by_version) > 1:
         versions = sorted(nodes_by_version, key=version_key)
         listing = ", ".join(f"{version} on {' '.join(nodes_by_version[version])}" for version in versions)

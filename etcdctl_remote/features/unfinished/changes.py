@@ -104,7 +104,7 @@ def _member_changes(session: Session, state: ClusterState) -> Iterator[Finding]:
     noted_joins = {note.joining for note in pending_change.read(state) if note.is_open(state)}
     for node in cluster.nodes:
         member = member_of(cluster, state, node)
-        if member and member.learner and node.name not in noted_joins:
+        if member and member.learner and node.name not in (*noted_joins, *cluster.leaving):
             yield Finding(
                 "learner", f"{node.name} is still joining", wording_of(cluster, state).promote(node.name)
             )

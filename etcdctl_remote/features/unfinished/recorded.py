@@ -18,7 +18,7 @@ from ...observed.member.matching import member_of
 from ...observed.state import ClusterState, Data
 from ...plan.step import Plan
 from ...values.ending import BY_DEPLOY, UNRECORDED, Ending
-from ...values.finding import Finding
+from ...values.finding import Finding, Trait
 from ...values.fix import run, run_call, steps, when
 from ...values.quantities import join_words
 from ..team.taking_over import OUTAGES, VERSION_TASKS, member_changes
@@ -69,6 +69,10 @@ def _rest(session: Session, cluster: ClusterSpec, state: ClusterState, work: Wor
             return ending.on(waiting) if waiting else None
         case "upgrade" | "downgrade":
             is_half_done = len(_versions(cluster, state)) > 1
+        case "add-node" | "replace-node" if any(
+            each.joining in cluster.leaving for each in member_changes(ending)
+        ):
+            return BY_DEPLOY  # which removes that node
         case "add-node" | "remove-node" | "replace-node":
             is_half_done = _has_node_half_way(cluster, state, ending)
         case "rotate-certs" if ending.has("ca") or ending.has("ca-only"):
@@ -135,7 +139,9 @@ def _describe(work: Work, rest: Ending, session: Session, state: ClusterState) -
     began = f"{by.task[:40]}, begun by {by.who[:100]} on {by.at[:10]} at {by.at[11:16]} UTC, has not finished"
     fix = when(_precondition(rest, session, state), run_call(rest))
     if rest.has(UNRECORDED):
-        fix = fix.remark("with the same --run as before")
+        # The members are back, and only the operator knows whether that command is still wanted.
+        fix = steps(fix.remark("with the same --run as before"), when("to give it up", run("start")))
+        return Finding("change-unfinished", began, fix, traits=Trait.CAN_WAIT)
     if rest.task in OUTAGES and not rest.has("delete-data"):
         has_lost_data = any(host.data is not Data.MEMBER for host in state.hosts.values())
         is_undone = rest.task == "destroy" and has_lost_data

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from ...desired.host.identity import member_id
 from ...desired.inventory.abilities import allows, is_managed
 from ...desired.inventory.model import ClusterSpec
-from ...values.finding import Finding
+from ...values.finding import Finding, Trait
 from ...values.fix import NO_FIX, Fix, by_hand, on_host, run, see, steps, when
 from ..health import StatusRow
 from ..host.disk import few_inodes, hidden_data
@@ -89,6 +89,17 @@ def member_of_row(state: ClusterState, row: StatusRow) -> Member | None:
     )
 
 
+def is_ejected(state: ClusterState, row: StatusRow) -> bool:
+    """Whether a node was once a member, by its marker or a member's `--initial-cluster`, but is no longer listed."""
+    if not (row.node and state.members) or member_of_row(state, row):
+        return False
+    host = state.hosts.get(row.node)
+    marked = host and host.marker and host.marker.name == row.node
+    units = (other.installed for other in state.serving.values() if other.installed)
+    entries = (entry for unit in units for entry in unit.initial_cluster)
+    return bool(marked) or any(entry.startswith(f"{row.node}=") for entry in entries)  # NAME=URL
+
+
 def _data_gone(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRow]) -> _FindingByRow:
     """Report the members that lost their data. Running ones come first, because they look healthy until they restart."""
     losses = [
@@ -140,11 +151,16 @@ def _disagreement(cluster: ClusterSpec, state: ClusterState, row: StatusRow, nam
         if any(name in config.fellow_members for config in state.installed.values()):
             harmless = ("It may well be healthy: tasks ask only one member on each host",)
             return Finding("not-in-inventory", problem, details=harmless)
+        votes = row.role == "voter"
         return Finding(
             "not-in-inventory",
             problem,
-            by_hand("add it to the inventory").or_else(run("remove-node", name=name)),
+            _advise_listing(cluster, name),
+            topic=f"nodes.{name}" if votes else "",
+            traits=Trait.CAN_WAIT if votes else Trait.NONE,
         )
+    if name in cluster.leaving:  # `deploy` removes it, however far it has joined
+        return None
     if row.role == "unstarted" and not data_loss.describe_loss(cluster, state, row):
         fix = _advise_first_start(cluster, state, row)
         return Finding("never-started", f"{name} is in the member list but never started", fix)
@@ -152,6 +168,15 @@ def _disagreement(cluster: ClusterSpec, state: ClusterState, row: StatusRow, nam
         problem = f"{name} is in the inventory but not in the member list"
         return Finding("not-a-member", problem, _advise_join(cluster, state, name))
     return None
+
+
+def _advise_listing(cluster: ClusterSpec, name: str) -> Fix:
+    """Advise on a member that the inventory lacks. `remove-node` cannot reach its host, where our keys would stay."""
+    removal = run("remove-node", name=name)
+    if not is_managed(cluster):
+        return by_hand("add it to the inventory").or_else(removal)
+    listing = by_hand("add it to the inventory, with `remove: true` if it is to leave").then(run("deploy"))
+    return steps(listing, when("if it has no host that you can list", removal))
 
 
 def _failed_join(cluster: ClusterSpec, state: ClusterState, row: StatusRow, name: str) -> Finding | None:
@@ -360,6 +385,6 @@ def _advise_rejoin(cluster: ClusterSpec, state: ClusterState, name: str) -> Find
 
 def _learners(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRow]) -> _FindingByRow:
     for row in all_rows:
-        if row.node and row.role == "learner":
+        if row.node and row.role == "learner" and row.node not in cluster.leaving:
             fix = wording_of(cluster, state).promote(row.node)
             yield row, Finding("learner", f"{row.node} is a learner, and does not vote", fix)

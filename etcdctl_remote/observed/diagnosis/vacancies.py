@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from ...desired.inventory.abilities import allows
 from ...desired.inventory.model import ClusterSpec
-from ...values.finding import Finding
+from ...values.finding import Finding, Trait
 from ...values.fix import Fix, run, steps, when
 from ..health import StatusRow
 from ..member.matching import name_argument
@@ -35,7 +35,8 @@ class Vacancy:
             )
             return Finding("replaceable", f"{problem} unreachable", fix)
         fix = self.command.or_else(f"add {self.lost} to the inventory again")
-        return Finding("replaceable", f"{problem} a member but is not in the inventory", fix)
+        problem += " a member but is not in the inventory"
+        return Finding("replaceable", problem, fix, traits=Trait.CAN_WAIT)
 
 
 def vacancies(
@@ -53,9 +54,8 @@ def vacancies(
         and row.id in started_voters
         and (row.node is None or row.node in state.unreachable)
     ]
-    new = [
-        row.node for row in all_rows if row.role == "not a member" and row.node and _blank(state, row.node)
-    ]
+    outside = (row.node for row in all_rows if row.role == "not a member" and row.node)
+    new = [node for node in outside if node not in cluster.leaving and _blank(state, node)]
     pairs = zip(lost, new, strict=False)
     return tuple(Vacancy(name, in_inventory, new_node) for (name, in_inventory), new_node in pairs)
 

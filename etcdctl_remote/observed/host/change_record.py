@@ -138,6 +138,7 @@ class LockHolder:
 
     who: Text
     task: Text
+    since: Text = ""
 
 
 @dataclass(frozen=True)

@@ -127,3 +127,8 @@ def advise_name(cluster: ClusterSpec, node: str, name: str) -> Fix:
             "if the host has a copy of that member's disk, remove the host from the inventory by hand",
         )
     return by_hand(f"if the node was renamed in the inventory, put the old name back ({where})")
+
+
+def outsiders(cluster: ClusterSpec, state: ClusterState) -> set[str]:
+    """Name the nodes that the member list lacks; none if no member has reported it."""
+    return {node.name for node in cluster.nodes if state.members and not member_of(cluster, state, node)}

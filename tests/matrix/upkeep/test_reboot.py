@@ -85,6 +85,12 @@ def test_a_failed_command_or_a_lost_host_stops_the_run(lab3):
     # Only the first member was stopped.
     assert sum(pid != pids[name] for name, pid in drive.pids(lab3).items()) == 1
 
+    # Nobody wants to repeat that command.
+    assert drive.document(lab3, "status")["advice_codes"] == ["change-unfinished"]
+    drive.must(lab3, "maintain", "-y")
+    drive.must(lab3, "start", "-y")
+    assert drive.document(lab3, "status")["advice_codes"] == []
+
     # With this file, sshd does not start after the reboot.
     pids = drive.pids(lab3)
     done = drive.run(lab3, "reboot", "--run", "touch /etc/ssh/sshd_not_to_be_run", "--within", "1m", "-y")
