@@ -14,7 +14,7 @@ from functools import cached_property
 from ...desired.inventory.backup_locations import copy_command, is_address
 from ...errors import Failed, Problem, Refused, UsageError, message_without_host
 from ...local.installed import page
-from .latest_doubts import WHOLE_RESTORE, BackupUse, Guess, refuse_doubtful
+from .latest_doubts import WHOLE_RESTORE, BackupUse, Guess, kept_history, refuse_doubtful
 from .locations.cloud import Bucket
 from .locations.store import BackupStore
 from .locations.versioned_buckets import hidden_backup, hidden_backups
@@ -279,7 +279,9 @@ def _guess(catalog: Catalog, newest: str) -> Guess:
     skipped = [catalog.manifests[name] for name in candidates if name in catalog.manifests]
     unread_files = [name for name in candidates if name not in catalog.manifests][-MAX_SHOWN:]
     unread_stores = {url: message_without_host(url, problem) for url, problem in catalog.silent.items()}
-    return Guess(catalog.use, skipped, unread_stores | {name: newer[name] for name in unread_files})
+    unread = unread_stores | {name: newer[name] for name in unread_files}
+    history = kept_history(catalog.back_from(newest), catalog.marks)
+    return Guess(catalog.use, skipped, unread, history, catalog.marks)
 
 
 def _skipped_notes(catalog: Catalog, newest: str) -> Iterator[str]:

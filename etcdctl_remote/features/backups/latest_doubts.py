@@ -5,7 +5,7 @@ earlier one, has data that was undone, or was passed over by a restore. All evid
 folder decides alike.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ...errors import Refused
@@ -46,6 +46,15 @@ class Guess:
     """The newer backups that do not count."""
     unread: Mapping[str, str] = field(default_factory=dict)
     """The locations and files that may hold a newer backup, and why that is unknown."""
+    history: Sequence[Manifest] = ()
+    """That backup and the older ones whose data was not given up, the newest first."""
+    marks: Marks = field(default_factory=dict)
+
+    def before_losses(self, chosen: Manifest, others: Iterable[Manifest]) -> list[Manifest]:
+        """List the backups from before a loss that shows only with `others`, which are in no location."""
+        older = (backup for backup in others if backup.taken_at < chosen.taken_at)
+        history = sorted((*self.history, *older), key=lambda backup: backup.taken_at, reverse=True)
+        return _before_losses(chosen, history, self.marks)
 
 
 def refuse_doubtful(newest_first: Sequence[Manifest], marks: Marks, use: BackupUse) -> None:

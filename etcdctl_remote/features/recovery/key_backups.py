@@ -7,7 +7,6 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
 
-from ...engine.installation.choice import installation_of
 from ...engine.session.progress import single_stage
 from ...errors import Problem
 from ...observed.data.copies import CopyKind, DataCopy, rank, written_at
@@ -22,6 +21,7 @@ from .deletions import Deletion, is_lasting
 from .key_history import KeyHistory, read_history
 from .key_source import FormerKeys, KeyReader, KeyRequest, TooManyKeys, Wanted, digests, parts_of, read_former
 from .kubernetes.source_checks import active_namespaces, namespace_names
+from .rivals import name_of_restored
 
 Losses = Mapping[Wanted, Deletion]
 """For each prefix, key or namespace that a backup has, all that was deleted afterwards. That may be nothing."""
@@ -78,7 +78,7 @@ class KeyBackups:
             for copy in rank(self.all).copies
             if copy.usable and copy.proven_revision and not (copy.unconfirmed or copy.history_label)
         ]
-        restored = self._restored_as(cluster_id)
+        restored = name_of_restored(self.member.session, cluster_id)
         origin = next((copy for copy in trusted if copy.name == restored), None)
         own = (copy for copy in trusted if copy.cluster_id == cluster_id or _leads_to(copy, origin))
         return sorted(
@@ -135,11 +135,6 @@ class KeyBackups:
         if selection not in self._present:
             self._present[selection] = digests(self.member.read(selection))
         return self._present[selection]
-
-    def _restored_as(self, cluster_id: int) -> str:
-        """Name the backup that a restore has made this cluster of; empty if there is none."""
-        note = installation_of(self.member.session).read_restore_note_at_login()
-        return note.backup if note and note.cluster_id == cluster_id else ""
 
     def _is_new(self, copy: DataCopy) -> bool:
         return copy.name not in self.searched and copy.name not in self.unreadable

@@ -1,4 +1,4 @@
-"""Find the *rivals* of the backup that `latest` stands for: other choices, which would give later data.
+"""Find the *rivals* of the backup that `latest` stands for: other choices, which would give later data, or lost keys.
 
 `latest` is our choice, not the operator's. So a rival is a danger, and so is a place that may have one but cannot be read.
 """
@@ -6,6 +6,7 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import islice
 
+from ...engine.installation.choice import installation_of
 from ...engine.session.session import Session
 from ...errors import Refused
 from ...observed.data.copies import ENDED, DataCopy, is_provably_newer, rank, written_at
@@ -16,8 +17,9 @@ from ...values.dangers import Circumstance, Danger
 from ...values.quantities import pluralize
 from ..backups.backup_copies import copy_of_backup, copy_of_timer
 from ..backups.fetch import FetchedBackup
-from ..backups.latest_doubts import MAX_CHOICES, BackupUse
-from ..backups.timer_backups import read_timer_backups
+from ..backups.latest_doubts import MAX_CHOICES, BackupUse, Guess
+from ..backups.stored.manifest import Manifest
+from ..backups.timer_backups import TimerBackups, read_timer_backups
 
 
 def rivals_of_latest(
@@ -38,9 +40,31 @@ def rivals_of_latest(
         *map(copy_of_backup, backup.guess.skipped),
         *(copy_of_timer(node, manifest) for node, manifest in timers.by_date),
     ]
-    rivals = [*members, *islice(filter(gives_more, later_backups(chosen, others)), MAX_CHOICES)]
+    backups = (
+        *later_backups(chosen, others),
+        *_before_losses(session, backup.manifest, backup.guess, timers),
+    )
+    rivals = [*members, *islice(filter(gives_more, backups), MAX_CHOICES)]
     unread = {**backup.guess.unread, **timers.unread}
     return _passing_over(chosen, rivals, backup.guess.use).then(_unseen(chosen, unread, backup.guess.use))
+
+
+def name_of_restored(session: Session, cluster_id: int) -> str:
+    """Name the backup of which the last restore has made this cluster; empty if there is none."""
+    note = installation_of(session).read_restore_note_at_login()
+    return note.backup if note and note.cluster_id == cluster_id else ""
+
+
+def _before_losses(session: Session, chosen: Manifest, guess: Guess, timers: TimerBackups) -> list[DataCopy]:
+    """List the timers' backups of which `chosen` has lost most keys. No backup in a location may show that loss."""
+    copies = {backup: copy_of_timer(node, backup) for node, backup in timers.by_date}
+    restored = name_of_restored(session, chosen.cluster_id) if copies else ""
+    own = [
+        backup
+        for backup, copy in copies.items()
+        if copy.cluster_id == chosen.cluster_id or copy.name == restored
+    ]
+    return [copies[backup] for backup in guess.before_losses(chosen, own) if backup in copies]
 
 
 def later_backups(chosen: DataCopy, others: Iterable[DataCopy]) -> list[DataCopy]:

@@ -69,3 +69,16 @@ def test_overwrite_needs_a_source_so_that_a_deleted_token_stays_deleted(site):
     refusal(site, overwrite, exit_codes.USAGE)
     assert site.run(f"{overwrite} --revision {intact}").code == 0
     assert site.keys == {"/app/a": "new", "/app/b": "old"}
+
+
+def test_a_loss_that_only_a_timers_backup_shows_is_a_doubt_until_it_is_accepted(site):
+    keys = [f"/app/{number}" for number in range(30)]
+    for key in keys:
+        site.put(key, "new")
+    full = site.run_timer()
+    site.delete(keys)
+    site.back_up()
+    whole = "restore --from latest --confirm demo"
+    assert f"`restore --from {full}" in refusal(site, whole)["hint"]
+    assert site.run("backup --accept").code == 0
+    assert site.run(whole).code == 0
