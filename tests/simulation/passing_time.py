@@ -55,6 +55,7 @@ def deployed_calendar(folder: Path, monkeypatch, sections: str = "") -> Calendar
     nodes = "".join(map(node_line, calendar.terminal.world.machines))
     text = INVENTORY.format(version="3.6.14", auth="true") + nodes + sections
     (calendar.terminal.folder / "inventory.yaml").write_text(text)
+    calendar.terminal.edit("hosts: [app1]", "hosts: [app1], reload: systemctl reload billing")
     calendar.terminal.must("deploy")
     return calendar
 

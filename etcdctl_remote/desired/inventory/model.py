@@ -277,6 +277,11 @@ class ClientSpec:
         """Whether the client uses etcd's JSON gateway, which takes no user from a certificate."""
         return self.kind in ("patroni", "gateway")
 
+    @property
+    def may_miss_renewal(self) -> bool:
+        """Whether nothing makes the application use a new certificate. These two kinds read theirs again by themselves."""
+        return not self.reload and not (self.hosts and self.kind in ("apiserver", "prometheus"))
+
 
 @dataclass(frozen=True)
 class MemberPlace:

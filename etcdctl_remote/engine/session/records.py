@@ -20,6 +20,8 @@ class Records:
     """Another run that holds the lock."""
     unfinished: list[Work] = field(default_factory=list)
     """The work of earlier runs that has not ended. What this run takes over, or finds done, is removed in place."""
+    settled_clients: set[str] = field(default_factory=set)
+    """The clients whose deleted hosts this run has dealt with, added in place. For others, the record keeps such hosts."""
 
     grows: bool = False
     """Whether blank hosts are new nodes for this task. A single member then vouches as if it were the only host."""

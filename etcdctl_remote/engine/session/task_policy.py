@@ -52,6 +52,8 @@ class ClientUpdate:
     to_renew: Due | None = None
     """Which certificates to renew; by default those that have expired."""
     new_passwords: bool = False
+    new_secrets: tuple[str, ...] = ()
+    """The clients whose secrets a deleted host has. They get new ones, unless an earlier run has made those."""
     new_commands: bool = False
     """Whether the inventory's `reload` and `ready` run, although they may not be deployed: `deploy` is at work."""
     new_ca: bool = False

@@ -27,7 +27,7 @@ def exposition(report: CertReport) -> str:
 
 def _samples(report: CertReport) -> Iterator[Sample]:
     for row in report.rows:
-        if row.is_withdrawn:  # revoked or retired
+        if row.is_withdrawn:
             continue
         if row.verdict is Validity.NOT_SEEN:  # a member that is down has an alert of its own
             continue

@@ -115,6 +115,8 @@ def _pass_through_states(
     applications, route, plan = _plan_route(cluster, state, applications, requested, user_plan)
     if first.auth_secrets != stored.auth_secrets:
         plan = plan.with_notes([NEW_SECRETS])
+    if plan:
+        plan = plan.then(ca_replacement.check_deployed(session, stored, first))
     _check_first_state(session, state, route)
 
     def enter_states(session: ConfirmedSession) -> Generation:

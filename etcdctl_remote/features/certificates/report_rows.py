@@ -20,6 +20,7 @@ from ...values.finding import Finding
 from ...values.fix import Fix, by_hand, run, run_call, see
 from .intermediates import intermediates
 
+LISTED_AFTER_END = timedelta(days=7)
 _OPEN_TO_OTHERS = 0o007
 
 
@@ -36,13 +37,16 @@ def judge(survey: Survey) -> tuple[Row, ...]:
         for kind in Kind:
             rows += _leaf_rows(survey, node.name, kind)
     rows = _without_deploy_advice(survey, rows)
-    for entry in survey.applications:
-        row = _application_row(survey, entry)
-        expired = row.left and row.left <= timedelta(0)
-        is_obsolete = row.is_withdrawn and expired  # a revoked or retired one is listed only until it expires
-        if not is_obsolete:
-            rows.append(row)
-    return tuple(rows)
+    applications = (_application_row(survey, entry) for entry in survey.applications)
+    return (*rows, *(row for row in applications if not _is_obsolete(survey, row)))
+
+
+def _is_obsolete(survey: Survey, row: Row) -> bool:
+    """Whether an application's certificate is no longer listed. One that nobody renews would be a fault for ever."""
+    if row.left is None or row.left > timedelta(0):
+        return False
+    is_client = any(client.name == row.node for client in survey.cluster.clients)
+    return row.is_withdrawn or (not is_client and -row.left > LISTED_AFTER_END)
 
 
 def _without_deploy_advice(survey: Survey, rows: list[Row]) -> list[Row]:

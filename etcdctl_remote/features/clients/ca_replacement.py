@@ -1,14 +1,15 @@
 """Give the inventory's clients new files after each state of a CA replacement: trust both CAs, switch, trust the new."""
 
 from ...desired.inventory.model import ClusterSpec
-from ...engine.session.session import ConfirmedSession
+from ...engine.session.session import ConfirmedSession, Session
 from ...engine.session.task_policy import ClientUpdate
-from ...errors import Failed
+from ...errors import Failed, Refused
 from ...pki import rotation
 from ...pki.generation import Generation, State
 from ...plan.step import Plan
 from ...values.dangers import Circumstance, Danger
 from .deliver import STEPS, deliver
+from .deployed import read_deployed
 
 
 def notes(cluster: ClusterSpec, first: Generation) -> Plan:
@@ -33,6 +34,26 @@ def notes(cluster: ClusterSpec, first: Generation) -> Plan:
         Danger(Circumstance.LOCKS_OUT, f"{client.name} {danger}")
         for client in without_reload
         if client.kind == "apiserver"
+    )
+
+
+def check_deployed(session: Session, stored: Generation, first: Generation) -> Plan:
+    """Refuse to begin if a client could not be reloaded. Return a danger for each deployed host that would get no files."""
+    if "client" not in rotation.ports_being_replaced(first):
+        return Plan("")
+    deployed = read_deployed(session, {})
+    if deployed.other_commands and not stored.rotation:
+        raise Refused.unchanged(
+            f"the `reload` or `ready` of {', '.join(sorted(deployed.other_commands))} is not the deployed one",
+            "get the newer inventory, or apply this one with `deploy`; then run the task again",
+        )
+    listed = {client.name for client in session.cluster.clients}
+    return Plan("").with_dangers(
+        Danger(
+            Circumstance.LOCKS_OUT, f"{place} is deployed, but not in this inventory: it will be locked out"
+        )
+        for place in deployed.unlisted
+        if place.client in listed
     )
 
 

@@ -9,7 +9,7 @@ from ...engine.session.histories import FETCH
 from ...engine.session.session import Session
 from ...observed.certificates.leaf_checks import ROTATE, date_flaws
 from ...observed.certificates.pem_files import parse_bundle
-from ...observed.certificates.report_model import APPLICATION, DISK, Row, Survey, Validity
+from ...observed.certificates.report_model import APPLICATION, DISK, LAPTOP, Row, Survey, Validity
 from ...pki.clients.issued import Issued
 from ...pki.inspect import Leaf
 from ...pki.reasons import is_due
@@ -33,6 +33,8 @@ def rows(session: Session, survey: Survey) -> Iterator[Row]:
     delivered, problems = observe_directories(replace(session, cluster=deployed.cluster))
     yield from _unlisted_rows(survey, deployed.unlisted)
     for client in deployed.cluster.clients:
+        if client.may_miss_renewal and client.name in stored:
+            yield from _former_row(survey, stored[client.name])
         for place in places_of(client):
             row = Row(client.name, APPLICATION, f"{DISK}@{place.host}", renew_by=ROTATE)
             if (
@@ -56,14 +58,29 @@ def _has_files(delivered: Mapping[Place, Delivered], place: Place) -> bool:
     return place in delivered and bool(delivered[place].current)
 
 
+def _accepted_leaves(survey: Survey, client: str) -> list[Leaf]:
+    given = (entry for entry in survey.register if entry.from_inventory and entry.name == client)
+    return [
+        entry.leaf for entry in given if survey.generation and entry.accepted(survey.generation, survey.now)
+    ]
+
+
+def _former_row(survey: Survey, newest: Issued) -> Iterator[Row]:
+    """Of a client's earlier certificates, list the one that ends first."""
+    if earlier := [
+        leaf for leaf in _accepted_leaves(survey, newest.name) if leaf.serial != newest.leaf.serial
+    ]:
+        row = Row(newest.name, APPLICATION, LAPTOP, min(earlier, key=lambda leaf: leaf.not_after))
+        yield survey.judged(row, Finding(Validity.FORMER, "the application may still use it"))
+
+
 def _unlisted_rows(survey: Survey, places: Iterable[Place]) -> Iterator[Row]:
     """Report a deployed place that the inventory lacks, once a certificate that it may have is due."""
     generation = survey.generation
     if generation is None:
         return
     for place in places:
-        given = (entry for entry in survey.register if entry.from_inventory and entry.name == place.client)
-        leaves = (entry.leaf for entry in given if entry.accepted(generation, survey.now))
+        leaves = _accepted_leaves(survey, place.client)
         ca_end = generation.authorities.client.not_after
         if ends := [leaf.not_after for leaf in leaves if is_due(leaf, ca_end, survey.now)]:
             problem = (

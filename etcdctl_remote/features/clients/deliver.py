@@ -69,7 +69,7 @@ def _without_first_deliveries(
 ) -> DesiredClients:
     """Keep what the hosts and etcd show to be deployed."""
     deployed = deployed.seen(observed.places)
-    names = {client.name for client in deployed.cluster.clients}
+    names = {client.name for client in deployed.cluster.clients}.union(desired.deleted_hosts)
     return replace(
         desired,
         cluster=deployed.cluster,
@@ -143,7 +143,7 @@ def forecast(session: Session, desired: DesiredClients, observed: ClientState) -
     plan = Plan(
         title, stages, tuple(notes.notes(desired, observed, files)), left_out, incomplete=bool(left_out)
     )
-    plan = plan.with_dangers(notes.dangers(desired, observed))
+    plan = plan.with_dangers(notes.dangers(desired, observed)).then(notes.about_deleted_hosts(desired))
     if not _has_restored_users(session):
         plan = plan.with_dangers(notes.access_dangers(desired, observed.accounts))
     if not desired.auth or observed.accounts.enabled:

@@ -1,17 +1,29 @@
-"""Find the clients that have left the inventory, and whose certificates still work."""
+"""Find the clients that have left the inventory or lost a host, and whose former certificates still work."""
 
+from collections.abc import Callable, Iterator, Sequence
 from datetime import UTC, datetime
 
-from ...desired.inventory.model import ClientSpec
+from ...desired.inventory.model import ClientSpec, ClusterSpec
 from ...engine.session.session import Session
 from ...errors import UsageError
 from ...pki import reading
 from ...pki.clients import client_certificates
 from ...pki.clients.issued import Issued, read_register
+from ...pki.generation import Generation
 from ...values.finding import Finding
+
+Selection = Callable[[ClusterSpec, Generation, Sequence[Issued], datetime], list[Issued]]
 
 
 def departed_certificates(session: Session) -> list[Issued]:
+    return _from_register(session, client_certificates.departed)
+
+
+def exposed_certificates(session: Session) -> list[Issued]:
+    return _from_register(session, client_certificates.exposed) if session.cluster.clients else []
+
+
+def _from_register(session: Session, select: Selection) -> list[Issued]:
     """A damaged register is ignored here: `certs` reports it."""
     try:
         generation = session.certs.load()
@@ -20,7 +32,7 @@ def departed_certificates(session: Session) -> list[Issued]:
         return []
     if generation is None:
         return []
-    return client_certificates.departed(session.cluster, generation, register, datetime.now(UTC))
+    return select(session.cluster, generation, register, datetime.now(UTC))
 
 
 def leaving_clients(session: Session) -> tuple[ClientSpec, ...]:
@@ -30,4 +42,9 @@ def leaving_clients(session: Session) -> tuple[ClientSpec, ...]:
 
 
 def departed_notes(session: Session) -> tuple[Finding, ...]:
-    return tuple(client_certificates.departure_notes(departed_certificates(session)))
+    return (*client_certificates.departure_notes(departed_certificates(session)), *exposed_notes(session))
+
+
+def exposed_notes(session: Session) -> Iterator[Finding]:
+    if (exposed := exposed_certificates(session)) and (generation := session.certs.load()):
+        yield from client_certificates.exposure_notes(exposed, generation)

@@ -4,7 +4,7 @@ The hosts' record says where a client gets its files, and the store has its kind
 `ready`, because no node may choose what runs on a client's host. Before 0.9.0, it named no hosts.
 """
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import cast
@@ -55,11 +55,15 @@ class Deployed:
         return replace(self, cluster=cluster, undeployed=tuple(undeployed))
 
 
-def read_deployed(session: Session, certificates: Mapping[str, Issued]) -> Deployed:
-    """`certificates` has each client's newest certificate in the store."""
+def read_deployed(
+    session: Session, certificates: Mapping[str, Issued], *, with_new_hosts: Collection[str] = ()
+) -> Deployed:
+    """`certificates` has each client's newest one. The clients `with_new_hosts` get their hosts from the inventory."""
     inventory = session.cluster
     last = session.records.last
     recorded = {key: entry.value for key, entry in last.inventory.items()} if last else {}
+    for name in with_new_hosts:
+        recorded.pop(delivery_keys.key(name, HOSTS), None)
     as_deployed = (_as_deployed(client, recorded, certificates) for client in inventory.clients)
     clients = tuple(filter(None, as_deployed))
     listed = [place for client in inventory.clients for place in places_of(client)]

@@ -19,6 +19,7 @@ from ...values import untrusted
 from ...values.secret import Login, Secret
 from ..auth import node_users
 from ..auth.changes import ROOT, Account
+from .deleted_hosts import find_deleted_hosts
 from .delivered import Delivered
 from .deployed import Deployed, read_deployed
 from .files import ClientFiles, ClientSecrets, client_files
@@ -60,6 +61,8 @@ class DesiredClients:
     """The permissions in etcd of the roles that this task leaves as they are."""
     new_logins: tuple[str, ...] = ()
     """The clients that get a new user and password, although this task leaves auth as it is."""
+    deleted_hosts: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """The clients that get new secrets because of these hosts."""
     like_for_like: bool = False
     """Whether a new certificate gets the key type of the one that it replaces."""
     keeps_members: bool = False
@@ -143,12 +146,14 @@ def read_desired_clients(session: Session, update: ClientUpdate) -> DesiredClien
     generation = session.certs.load()
     store = session.certs.store()
     newest = client_certificates.newest(store) if session.cluster.clients or session.cluster.auth else {}
-    deployed = None if update.sets_auth else read_deployed(session, newest)
+    deployed = None if update.sets_auth else read_deployed(session, newest, with_new_hosts=update.new_secrets)
     cluster = deployed.cluster if deployed else session.cluster
     to_renew = update.to_renew or EXPIRED
     due = client_certificates.due_for_renewal(cluster, generation, newest, datetime.now(UTC), to_renew)
     revoked = client_certificates.revoked(cluster, generation, newest)
     due = {name: reason for name, reason in due.items() if update.admits or name not in revoked}
+    deleted_hosts = find_deleted_hosts(session) if update.new_secrets else {}
+    due |= {name: f"{', '.join(hosts)} must lose its access" for name, hosts in deleted_hosts.items()}
     all_logins = passwords.read(store) if session.cluster.clients else {}
     logins = {name: login for name, login in all_logins.items() if not name.endswith(RETIRED)}
     retired = {name.removesuffix(RETIRED): login for name, login in all_logins.items() if name not in logins}
@@ -164,6 +169,8 @@ def read_desired_clients(session: Session, update: ClientUpdate) -> DesiredClien
         data_replaced=update.rebuilds,
         retired_logins=retired,
         deployed=deployed,
+        deleted_hosts=deleted_hosts,
+        new_logins=tuple(name for name in update.new_secrets if name in logins),
         like_for_like=to_renew.like_for_like,
         keeps_members=update.keeps_members,
     )
@@ -181,15 +188,15 @@ def with_logins(desired: DesiredClients, accounts: Accounts, *, renew: bool) -> 
         number_in_store = _number(previous.user) if previous else 0
         numbers_in_etcd = [_number(user) for user in accounts.our_users if client_of(user) == name]
         latest = max((*numbers_in_etcd, number_in_store))
-        if previous and number_in_store == latest and not renew:
+        if previous and number_in_store == latest and not renew and name not in desired.deleted_hosts:
             return previous
         users = (name if number == 1 else f"{name}@{number}" for number in itertools.count(latest + 1))
         return Login(next(user for user in users if user not in accounts.users), shared_secrets.password())
 
     if desired.auth is None:
-        names = [client.name for client in desired.cluster.clients if renew and client.name in desired.logins]
+        names = tuple(desired.logins) if renew else desired.new_logins
         logins = {**desired.logins, **{name: login_for(name) for name in names}}
-        return replace(desired, logins=logins, new_logins=tuple(names))
+        return replace(desired, logins=logins, new_logins=names)
     clients = desired.cluster.clients if desired.auth else ()
     with_password = [client.name for client in clients if needs_password(desired.cluster, client)]
     without_password = {client.name for client in clients} - {*with_password}
@@ -203,7 +210,7 @@ def with_logins(desired: DesiredClients, accounts: Accounts, *, renew: bool) -> 
 
 def is_superseded(desired: DesiredClients, accounts: Accounts, user: str) -> bool:
     """Whether this user has been replaced by a change of passwords: its client has a later user, whose login works."""
-    login = desired.logins.get(client_of(user)) if desired.cluster.auth else None
+    login = desired.logins.get(client_of(user))
     return login is not None and login in accounts.logins and _number(user) < _number(login.user)
 
 
@@ -226,9 +233,20 @@ def issue_and_save(session: Session, desired: DesiredClients) -> DesiredClients:
     names = desired.due_certificates.keys() - desired.held
     if generation is None or client_certificates.signers(generation).client.key_lost or not names:
         return desired
-    due = [client for client in desired.cluster.clients if client.name in names]
+    # A client whose deployed hosts were all deleted is only in the inventory.
+    clients = {client.name: client for client in (*session.cluster.clients, *desired.cluster.clients)}
+    due = [client for name, client in clients.items() if name in names]
     like = desired.certificates if desired.like_for_like else {}
-    client_certificates.issue(store, desired.cluster, generation, due, datetime.now(UTC), like=like)
+    client_certificates.issue(
+        store,
+        desired.cluster,
+        generation,
+        due,
+        datetime.now(UTC),
+        like=like,
+        ends_earlier=desired.deleted_hosts,
+    )
+    session.records.settled_clients.update(desired.deleted_hosts)
     return replace(
         desired,
         certificates=client_certificates.newest(store),

@@ -5,6 +5,7 @@ Dangers, and what is done about them:
 - A client's files may list no endpoint that stays. It gets new files, and is reloaded, before its last one goes.
 - Patroni does not read `hosts` on a reload. It asks a member for the member list: after a failure, and every 10 * `ttl`
   seconds. So an endpoint stays until Patroni is sure to know another one, or no client is connected to it.
+- Nothing updates an application outside the inventory. One that is connected to no staying endpoint is a danger.
 - All endpoints may go at once, or change their scheme. That is a danger of the plan, with the commands that help.
 
 A member that listens on both endpoints would be faster than that wait, but costs one more restart, and cannot help when
@@ -75,13 +76,17 @@ class EndpointChange(Part):
             return Plan("")
         self.removed = {name for name in changed if not after[name]}
         has_new_voter = any(isinstance(step, PromoteMember) for step in plan.steps)
-        if (
-            len(patroni.serving_members(session)) > 1 or has_new_voter
-        ):  # only then can the endpoints go one at a time
-            self.losing_endpoint = {
-                name for name in changed if _host_ports([before[name]]) != _host_ports([after[name]])
-            }
+        moved = {
+            name: after[name] for name in changed if _host_ports([before[name]]) != _host_ports([after[name]])
+        }
+        can_go_one_at_a_time = len(patroni.serving_members(session)) > 1 or has_new_voter
+        if can_go_one_at_a_time:
+            self.losing_endpoint = set(moved)
         for_clients = Plan("").with_dangers(_reload_dangers(session, {**before, **after}.values()))
+        if moved:
+            from . import connected
+
+            for_clients = for_clients.with_dangers(connected.lockouts(session, moved))
         if self.losing_endpoint and session.cluster.clients:
             note = Note.fact("a client is also updated and reloaded before its last endpoint goes")
             for_clients = for_clients.with_notes([note])

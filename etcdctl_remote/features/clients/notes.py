@@ -5,9 +5,11 @@ A *place* is one client on one host. `Delivered.current` names the set of files 
 
 import ipaddress
 from collections.abc import Iterator, Sequence
+from datetime import datetime
 
 from ...desired.inventory.model import ClientSpec
 from ...engine.session.session import Session
+from ...observed.certificates.pem_files import parse_bundle
 from ...observed.clients.accounts import MARK, READ, Accounts
 from ...observed.clients.connections import is_this_computer, read_client_addresses
 from ...observed.member import auth
@@ -16,11 +18,12 @@ from ...observed.member.ports import ports_of
 from ...plan.step import Note, Plan
 from ...remote.host import Host
 from ...values import untrusted
+from ...values.codes import Coded
 from ...values.dangers import Circumstance, Danger
 from ..auth.changes import ROOT
 from .delivered import Delivered
 from .desired import DesiredClients
-from .files import CURRENT, PASSWORD
+from .files import CERTIFICATE, CURRENT, PASSWORD
 from .planner import Deliveries
 from .state import ClientState, Place, places_of
 
@@ -68,8 +71,50 @@ def _new_files_notes(
             f"{client.name} is known by its certificate from now on: its files `username` and `password` are "
             "removed, and its password ends once all its hosts are reloaded"
         )
-    if any(delivered.current for delivered in changed) and not client.reload and client.kind != "prometheus":
+    if client.may_miss_renewal and (end := _end_of_replaced(desired, client, changed)):
+        action = "restart it" if client.hosts else f"give it the files in {client.to}/{CURRENT}"
+        yield Coded(
+            "client-not-reloaded",
+            f"{client.name} has no `reload`, and the certificate that it may still use ends on {end:%Y-%m-%d}: "
+            f"{action} after this renewal, unless it reads its files again by itself",
+        )
+    elif (
+        any(delivered.current for delivered in changed) and not client.reload and client.kind != "prometheus"
+    ):
         yield f"{client.name} has no `reload`: if it reads its files only when it starts, restart it afterwards"
+
+
+def _end_of_replaced(
+    desired: DesiredClients, client: ClientSpec, changed: Sequence[Delivered]
+) -> datetime | None:
+    """Return the end of the certificate that these places are to lose; None if they keep theirs, or it is revoked."""
+    newest = desired.certificates.get(client.name)
+    if not (newest and changed) or client.name in {*desired.deleted_hosts, *desired.revoked}:
+        return None
+    leaves = [leaf for files in changed for leaf in parse_bundle(files.texts.get(CERTIFICATE))[:1]]
+    if client.name in desired.due_certificates:
+        return min(leaf.not_after for leaf in (*leaves, newest.leaf))
+    return min((leaf.not_after for leaf in leaves if leaf.serial != newest.leaf.serial), default=None)
+
+
+def about_deleted_hosts(desired: DesiredClients) -> Plan:
+    """Say which hosts lose their access, and warn if the application may lose it too."""
+    plan = Plan("")
+    served = {client.name: client for client in desired.cluster.clients}
+    for name, hosts in desired.deleted_hosts.items():
+        deleted = ", ".join(hosts)
+        plan = plan.with_notes(
+            [Note.loss(f"the files of {name} stay on {deleted}, but give no access any more")]
+        )
+        client = served.get(name)
+        if client is None or not client.hosts:
+            why = f"runs only on {deleted}: it is locked out until it uses its new files"
+        elif not client.reload and client.kind != "prometheus":
+            why = f"has no `reload`: it is locked out until it reads the new secrets that {deleted} must not have"
+        else:
+            continue
+        plan = plan.with_dangers([Danger(Circumstance.LOCKS_OUT, f"{name} {why}")])
+    return plan
 
 
 def deleted_mount(place: Place) -> str:

@@ -10,7 +10,7 @@ from ...engine.rollout.desired_state import DesiredState
 from ...engine.session.session import Session
 from ...observed.diagnosis.mixed_versions import downgrade_target
 from ...observed.state import ClusterState
-from ..clients.departed import leaving_clients
+from ..clients.departed import exposed_certificates, leaving_clients
 from ..deploy.departures import find_departures
 
 
@@ -27,13 +27,15 @@ class Gap:
     """The oldest version in use, if the inventory has a newer one."""
     clients: tuple[str, ...] = ()
     """The clients with `remove: true` that still have their files, or a certificate to revoke."""
+    exposed: tuple[str, ...] = ()
+    """The clients that need new secrets, or have yet to load them, because a host was deleted."""
 
     @property
     def leaving(self) -> tuple[str, ...]:
         return (*self.dead, *self.alive)
 
     def __bool__(self) -> bool:
-        return bool(self.leaving or self.joining or self.old_version or self.clients)
+        return bool(self.leaving or self.joining or self.old_version or self.clients or self.exposed)
 
 
 def find_gap(session: Session, desired: DesiredState, state: ClusterState) -> Gap:
@@ -50,6 +52,7 @@ def find_gap(session: Session, desired: DesiredState, state: ClusterState) -> Ga
         alive=tuple(name for name in leaving if name in state.serving),
         old_version=_old_version(session, state),
         clients=_leaving_clients(session, desired, state),
+        exposed=_exposed_clients(session),
     )
 
 
@@ -66,6 +69,14 @@ def _old_version(session: Session, state: ClusterState) -> Version | None:
     if goes_back or not versions or max(versions) > cluster.version:
         return None
     return min(versions) if min(versions) < cluster.version else None
+
+
+def _exposed_clients(session: Session) -> tuple[str, ...]:
+    if not session.cluster.clients:
+        return ()
+    from ..clients.deleted_hosts import find_deleted_hosts, still_using  # noqa: PLC0415 (slow to load)
+
+    return tuple(sorted({*find_deleted_hosts(session), *still_using(session, exposed_certificates(session))}))
 
 
 def _leaving_clients(session: Session, desired: DesiredState, state: ClusterState) -> tuple[str, ...]:

@@ -21,8 +21,9 @@ from ...pki.generation import Due, Generation
 from ...pki.renewal import renew_leaves
 from ...plan.step import Plan
 from ..certificates import rotate
-from ..clients import uninstall
+from ..clients import new_secrets, uninstall
 from ..deploy import deploy
+from ..deploy.departures import foresee_exposed
 from ..members import add, remove
 from ..members.ending import close_notes
 from ..members.target import find
@@ -47,6 +48,8 @@ def in_order(gap: Gap, inventory: ClusterSpec, due: Due) -> Iterator[DeployPhase
         yield Upgrade(request)
     if gap.clients:
         yield UninstallClients(gap.clients)  # once their certificates are revoked, they are ignored
+    if gap.exposed:
+        yield ReplaceSecrets(gap.exposed)
     yield Deploy(inventory)
 
 
@@ -186,6 +189,23 @@ class UninstallClients:
 
     def run(self, session: Session, consent: Consent) -> Plan:
         return uninstall.uninstall(session, consent, self.names)
+
+
+@dataclass(frozen=True)
+class ReplaceSecrets:
+    """`Deploy` then finds the earlier certificates unused, and revokes them."""
+
+    names: tuple[str, ...]
+
+    def forecast(self, outlook: Outlook) -> Plan:
+        plan, complete = new_secrets.plan(outlook.session, self.names)
+        revoked = foresee_exposed(outlook.session, outlook.desired, outlook.state, complete)
+        if revoked.targets:
+            outlook.generation = revoked.as_planned(outlook.desired).generation
+        return revoked.shown_in(plan)
+
+    def run(self, session: Session, consent: Consent) -> Plan:
+        return new_secrets.replace_secrets(session, consent, self.names)
 
 
 @dataclass(frozen=True)

@@ -46,7 +46,7 @@ def first_outlook(session: Session, consent: Consent, gap: Gap) -> Outlook:
 def _refuse_unusable_store(session: Session, generation: Generation, gap: Gap) -> None:
     """A join and a revocation need the CA's key. They and a removal also change the store."""
     store = session.certs.store()
-    signs = bool(gap.joining or gap.clients)
+    signs = bool(gap.joining or gap.clients or gap.exposed)
     obstacle = why_cannot_save(store) if signs or gap.leaving else ""
     if obstacle := obstacle or (why_locked(store, generation) if signs else ""):
         message = f"this plan changes the certificates, but {obstacle}"
@@ -67,9 +67,7 @@ def _refuse_new_endpoints(desired: DesiredState, state: ClusterState) -> None:
     cluster = desired.cluster
     running = {name: as_running(cluster, host) for name, host in state.serving.items()}
     if any((other.ports, other.tls) != (cluster.ports, cluster.tls) for other in running.values()):
-        text = (
-            "the inventory changes `ports` or `tls` together with members, the version or a client's removal"
-        )
+        text = "the inventory changes `ports` or `tls` together with members, the version, or a removal from `clients`"
         raise Refused.unchanged(
             Coded("separate-changes", text), "make one of these changes, run `deploy`, then make the other"
         )

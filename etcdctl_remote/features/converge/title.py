@@ -17,6 +17,7 @@ def title(final: DesiredState, gap: Gap, settings: int) -> str:
         pluralize(len(gap.joining), "new node"): gap.joining,
         f"{pluralize(len(gap.leaving), 'node')} to remove": gap.leaving,
         f"{pluralize(len(gap.clients), 'client')} to remove": gap.clients,
+        f"new secrets for {pluralize(len(gap.exposed), 'client')}": gap.exposed,
         f"etcd {gap.old_version} → {final.cluster.version}": gap.old_version,
         pluralize(settings, "setting"): settings,
         f"{pluralize(certificates, 'certificate')} due": certificates,

@@ -1,6 +1,6 @@
-"""Revoke the certificates of clients that left the inventory. With `auth: true` they lose their users instead.
+"""Revoke the certificates of clients that left the inventory, and those that a client's deleted host has.
 
-A client with `remove: true` is revoked in any case. That is what was asked for, so it is no danger.
+It is no danger to revoke a client with `remove: true`, which was asked for, or one that has lost its user before.
 """
 
 from collections.abc import Collection
@@ -11,13 +11,14 @@ from ...engine.rollout.desired_state import DesiredState
 from ...engine.rollout.plan_notes import ENCRYPTED_KEY_NOTE
 from ...engine.session.session import Session
 from ...observed.state import ClusterState
-from ...pki.clients.client_certificates import departure_notes
+from ...pki.clients.client_certificates import departure_notes, exposure_notes
+from ...pki.clients.issued import Issued, read_register
 from ...pki.crl import Revocations, ToRevoke
 from ...pki.generation import Generation
 from ...pki.revoking import signed_lists, target_of, with_revocations
 from ...plan.step import Note, Plan
 from ...values.dangers import Circumstance, Danger
-from ..clients.departed import departed_certificates
+from ..clients.departed import departed_certificates, exposed_certificates
 from . import enable_tls
 
 
@@ -29,6 +30,8 @@ class Departures:
     targets: tuple[ToRevoke, ...] = ()
     notes: tuple[str, ...] = ()
     retired: Collection[str] = ()
+    staying: Collection[str] = ()
+    """The clients that lose only their earlier certificates."""
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -55,7 +58,9 @@ class Departures:
             "is no longer in the inventory, so its certificate is revoked for good; to keep it, put it back"
         )
         for name in self.names:
-            if name in self.retired:
+            if name in self.staying:
+                plan = plan.with_notes([Note.fact(f"the earlier certificates of {name} are revoked")])
+            elif name in self.retired:
                 plan = plan.with_notes(
                     [Note.loss(f"the client {name} is revoked for good, and loses all its access")]
                 )
@@ -71,19 +76,51 @@ class Departures:
 
 
 def find_departures(session: Session, desired: DesiredState, state: ClusterState) -> Departures:
+    """An exposed certificate waits until no listed host of its client may still use it."""
+    exposed = exposed_certificates(session)
+    if exposed:
+        from ..clients.deleted_hosts import still_using  # noqa: PLC0415 (slow to load)
+
+        waiting = still_using(session, exposed)
+        exposed = [entry for entry in exposed if entry.name not in waiting]
+    return _departures(session, desired, state, departed_certificates(session), exposed)
+
+
+def foresee_exposed(
+    session: Session, desired: DesiredState, state: ClusterState, names: Collection[str]
+) -> Departures:
+    """Return what a deploy will revoke once these clients have new secrets. Only to show it."""
+    now = datetime.now(UTC)
+    register = read_register(session.certs.store().root)
+    entries = (entry for entry in register if entry.from_inventory and entry.name in names)
+    return _departures(
+        session, desired, state, [], [entry for entry in entries if entry.accepted(desired.generation, now)]
+    )
+
+
+def _departures(
+    session: Session,
+    desired: DesiredState,
+    state: ClusterState,
+    departed: list[Issued],
+    exposed: list[Issued],
+) -> Departures:
     before = desired.generation
-    entries = departed_certificates(session)
-    retired = {client.name for client in desired.cluster.retired_clients}
-    to_revoke = [entry for entry in entries if entry.name in retired or not desired.cluster.auth]
-    if to_revoke and (why := _why_not_revocable(desired, state)):
-        notes = (
-            *map(str, departure_notes(entries)),
-            f"this deploy cannot shut out a deleted client, because {why}",
+    if (departed or exposed) and (why := _why_not_revocable(desired, state)):
+        findings = (*departure_notes(departed), *exposure_notes(exposed, before))
+        loses_user = desired.cluster.auth and not exposed
+        failure = (
+            "revoke that certificate"
+            if loses_user
+            else f"shut out a deleted {'host' if exposed else 'client'}"
         )
-        return Departures(before, notes=notes)
-    targets = tuple(target_of(entry, before, datetime.now(UTC)) for entry in to_revoke)
-    staying_valid = (entry for entry in entries if entry not in to_revoke)
-    return Departures(before, targets, tuple(map(str, departure_notes(staying_valid))), retired)
+        return Departures(before, notes=(*map(str, findings), f"this deploy cannot {failure}, because {why}"))
+    targets = tuple(target_of(entry, before, datetime.now(UTC)) for entry in (*departed, *exposed))
+    retired = {client.name for client in desired.cluster.retired_clients}
+    if desired.cluster.auth and (record := session.records.last):
+        removed = {key for key, entry in record.inventory.items() if not entry.value}
+        retired.update(entry.name for entry in departed if f"clients.{entry.name}" in removed)
+    return Departures(before, targets, retired=retired, staying={entry.name for entry in exposed})
 
 
 def _why_not_revocable(desired: DesiredState, state: ClusterState) -> str:

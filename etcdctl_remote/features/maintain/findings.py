@@ -7,6 +7,7 @@ from ...errors import Problem
 from ...observed.certificates.report_model import APPLICATION, MILD, CertReport, Row, Validity, restated
 from ...pki.reasons import needs_attention
 from ...plan.step import Plan
+from ...values.codes import Coded
 from ...values.finding import Finding, Trait
 from ...values.fix import Fix, by_hand, run, see
 from ...values.quantities import age
@@ -46,6 +47,9 @@ def about_health(status: Status) -> list[Finding]:
 
 
 def about_renewal(plan: Plan) -> Iterator[Finding]:
+    for note in plan.notes:
+        if isinstance(note, Coded) and note.code == "client-not-reloaded":
+            yield Finding("client-not-reloaded", str(note))
     if plan.incomplete:
         warnings = (note for note in plan.notes if isinstance(note, str) or note.kind != "fact")
         reasons = "".join(f"; {note}" for note in warnings)

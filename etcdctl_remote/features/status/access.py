@@ -19,7 +19,7 @@ from ...pki.profiles import Kind
 from ...values.finding import Finding
 from ...values.fix import by_hand, run
 from ...values.groups import grouped
-from ..clients.departed import departed_certificates
+from ..clients.departed import departed_certificates, exposed_notes
 from ..unfinished.passwords import password_changes
 
 
@@ -70,6 +70,7 @@ def open_access(session: Session, generation: Generation, state: ClusterState) -
     working = [entry for entry in entries if entry.leaf.serial not in generation.revocations.serials]
     by_expiry = sorted(working, key=lambda entry: entry.leaf.not_after)
     yield from _departed_clients(session)
+    yield from exposed_notes(session)
     yield from _unlisted_hosts(session.cluster, generation, state)
     for node, expiry in {entry.node: entry.leaf.not_after for entry in by_expiry}.items():
         problem = (

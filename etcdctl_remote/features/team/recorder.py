@@ -15,7 +15,7 @@ from datetime import UTC, datetime
 from urllib.parse import urlsplit
 
 from ... import scripts
-from ...desired.inventory import reader
+from ...desired.inventory import delivery_keys, reader
 from ...desired.inventory.summary import (
     ADDRESS,
     RECIPIENT,
@@ -82,7 +82,9 @@ class Recorder:
         self._checked_cas: tuple[str, ...] = ()  # the CAs that are known to have no new, unshared key
         self._started = False  # whether a confirmed plan has begun
         self._summary = summary(session.cluster)  # the inventory's values, by key
-        self._unseen_keys = {revert.key for revert in inventory_check.unseen_differences(session)}
+        unseen_keys = (revert.key for revert in inventory_check.unseen_differences(session))
+        # To apply another `reload` takes no step, so a deploy records such keys also if no plan starts.
+        self._unseen_keys = {key for key in unseen_keys if not delivery_keys.split(key)[0]}
         self._entries_at_start = self._record.inventory
         generation = session.certs.readable()
         root = session.certs.store().root
@@ -242,7 +244,16 @@ class Recorder:
         running = member_versions(session.cluster, session.observer.last_seen).values()
         if self._policy.converges and any(version < session.cluster.version for version in running):
             waiting |= {key for key in keys if key.startswith(("version", "settings."))}
-        return waiting
+        return waiting | set(filter(self._forgets_client_host, keys))
+
+    def _forgets_client_host(self, key: str) -> bool:
+        """Whether to record this key would drop a host of a client whose secrets have yet to be replaced."""
+        client, field = delivery_keys.split(key)
+        entry = self._entries_at_start.get(key)
+        if not (field == delivery_keys.HOSTS and entry and key in self._summary):
+            return False
+        deleted = delivery_keys.host_names(entry.value) - delivery_keys.host_names(self._summary[key])
+        return bool(deleted) and client not in self._session.records.settled_clients
 
     def _new_entry(self, former: InventoryEntry | None, value: str) -> InventoryEntry:
         number = 1 + max((entry.number for entry in self._entries_at_start.values()), default=0)

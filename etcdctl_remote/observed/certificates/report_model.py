@@ -34,6 +34,8 @@ class Validity(StrEnum):
     """The state of a certificate at one place, the most serious last. It is the code of a finding in a `Row`."""
 
     OK = "ok"
+    FORMER = "former"
+    """A client's certificate that was renewed, and that its application may still use."""
     REVOKED = "revoked"
     """An application's certificate that members refuse, as requested."""
     RETIRED = "retired"
@@ -59,7 +61,8 @@ class Validity(StrEnum):
 
 
 SEVERITY: Mapping[str, int] = {verdict: number for number, verdict in enumerate(Validity)}
-MILD = frozenset({Validity.OK, Validity.REVOKED, Validity.RETIRED, Validity.EXPIRING, Validity.NOT_LOADED})
+_WITHDRAWN = (Validity.FORMER, Validity.REVOKED, Validity.RETIRED)
+MILD = frozenset({Validity.OK, *_WITHDRAWN, Validity.EXPIRING, Validity.NOT_LOADED})
 """Verdicts that are not a failure by themselves."""
 
 
@@ -102,8 +105,8 @@ class Row:
 
     @property
     def is_withdrawn(self) -> bool:
-        """Whether it is revoked or retired. It is still listed, but its expiry does not matter."""
-        return self.verdict in (Validity.REVOKED, Validity.RETIRED)
+        """Whether it is former, revoked or retired. It is still listed, but its expiry does not matter."""
+        return self.verdict in _WITHDRAWN
 
     @property
     def days(self) -> int | None:

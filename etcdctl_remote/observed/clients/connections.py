@@ -15,14 +15,18 @@ Connections = Mapping[tuple[Socket, Socket], str]
 
 
 def read_client_addresses(host: Host, port: int, pid: int) -> set[str]:
-    """Return the address of each client. `pid` is etcd's."""
+    return {address for address, _ in read_client_sockets(host, port, pid)}
+
+
+def read_client_sockets(host: Host, port: int, pid: int) -> set[Socket]:
+    """Return the clients' end of each connection. `pid` is etcd's."""
     command = Command(
         scripts.load("observe/connections"), (str(port),), about="list connections", writes=False
     )
     connections = read_connections(host.run(command).text.splitlines())
     non_clients = own_ends(connections, pid)
     clients = {remote for (_, local_port), remote in connections if local_port == str(port)}
-    return {address for address, _ in clients - non_clients}
+    return clients - non_clients
 
 
 def is_this_computer(address: str) -> bool:

@@ -1,6 +1,6 @@
 """The certificates of the inventory's clients. Like those from `certs.issue`, they are kept in the register (`issued`)."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
 from typing import cast
@@ -75,10 +75,11 @@ def issue(
     now: datetime,
     *,
     like: Mapping[str, Issued] = frozendict(),
+    ends_earlier: Collection[str] = (),
 ) -> None:
     """Sign a certificate for each client, and enter it in the register. An external CA gets all requests at once.
 
-    A client in `like` keeps the key type of that certificate.
+    A client in `like` keeps the key type of that certificate. For one in `ends_earlier`, the earlier ones are `exposed`.
     """
     signer = signers(generation).client
     applications = [_application(cluster, client, like.get(client.name)) for client in clients]
@@ -97,6 +98,7 @@ def issue(
             key_pem=key,
             leaf=read_leaf(pem, key),
             from_inventory=True,
+            ends_earlier=app.name in ends_earlier,
         )
         store.append(issued.entry_files(entry))
         store.tidy(cluster, [credential])  # removes the request that an external CA has answered
@@ -112,6 +114,38 @@ def departed(
         for entry in register
         if entry.from_inventory and entry.name not in names and entry.accepted(generation, now)
     ]
+
+
+def exposed(
+    cluster: ClusterSpec, generation: Generation, register: Sequence[Issued], now: datetime
+) -> list[Issued]:
+    """Return the certificates that members still accept from deleted hosts of the inventory's clients, oldest first."""
+    names = {client.name for client in cluster.clients}
+    entries = [entry for entry in register if entry.from_inventory and entry.name in names]
+    replaced_at = {
+        entry.name: place
+        for place, entry in enumerate(entries)
+        if entry.ends_earlier and not entry.carried_over
+    }
+    return [
+        entry
+        for place, entry in enumerate(entries)
+        if place < replaced_at.get(entry.name, 0) and entry.accepted(generation, now)
+    ]
+
+
+def exposure_notes(entries: Iterable[Issued], generation: Generation) -> Iterator[Finding]:
+    """Report each of the `exposed` certificates."""
+    can_revoke = generation.authorities.client.key is not None
+    for entry in entries:
+        end = entry.leaf.not_after
+        problem = f"a deleted host of the client {entry.name} may have a certificate that is valid until {end:%Y-%m-%d}"
+        by_deploy = run("deploy").remark(f"while all hosts of {entry.name} are reachable")
+        yield Finding(
+            "keys-still-work",
+            problem,
+            by_deploy if can_revoke else run("certs.revoke", serial=entry.leaf.serial),
+        )
 
 
 def departure_notes(entries: Iterable[Issued]) -> Iterator[Finding]:

@@ -45,6 +45,8 @@ class Issued:
     """Whether it belongs to a client of the inventory. Tasks deliver and renew such a certificate."""
     carried_over: bool = False
     """Whether it was copied from a replaced store, so that it can be revoked. No client of the inventory gets it."""
+    ends_earlier: bool = False
+    """Whether a deleted host of the client has its earlier certificates, so that they must be revoked."""
 
     @property
     def credential(self) -> Credential | None:
@@ -104,6 +106,8 @@ def entry_files(entry: Issued) -> Mapping[str, bytes]:
         flags["was_declared" if entry.carried_over else "declared"] = True
     if entry.carried_over:
         flags["carried_over"] = True
+    if entry.ends_earlier:
+        flags["ends_earlier"] = True
     fields = {
         "format": reading.FORMAT,
         "name": entry.name,
@@ -145,6 +149,7 @@ def _read_entry(folder: Path) -> Issued:
         days = int(fields.get("days", 0))
         from_inventory = fields.get("declared") is True or fields.get("was_declared") is True
         carried_over = fields.get("carried_over") is True
+        ends_earlier = fields.get("ends_earlier") is True
         if not NAME.fullmatch(name):
             raise ValueError(f"{name!r} is not a valid name")
     if kind not in KINDS:
@@ -172,4 +177,5 @@ def _read_entry(folder: Path) -> Issued:
         days=days,
         from_inventory=from_inventory,
         carried_over=carried_over,
+        ends_earlier=ends_earlier,
     )

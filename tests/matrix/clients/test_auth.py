@@ -97,8 +97,7 @@ def narrow_access_and_turn_auth_off(lab):
     assert "permission denied" in clients.ask(lab, n1, "app", "get", "/other/a")
     assert clients.users(n1) == ["app", "etcdctl-n1", "etcdctl-n2", "etcdctl-n3", "root", "theirs"]
 
-    # With `auth` unset, auth and its users stay as they are. `deploy` would then revoke the deleted client itself.
-    drive.must(lab, "certs.revoke", "--name", "pg", "-y")
+    # With `auth` unset, auth and its users stay as they are.
     clients.declare(lab, auth=None, app=DECLARED["app"])
     drive.assert_converged(lab)
 

@@ -45,6 +45,7 @@ def test_a_failed_reload_stops_only_that_client_and_is_repeated_by_the_next_run(
     assert reload_counts(n2, n3) == [0, 0]  # a client's first files need no reload
 
     execute(n1, "groupadd no-such-group")
+    drive.deploy(lab3)
     execute(n2, "touch /run/etcd-broken")
     rotation = drive.run(lab3, "rotate-certs", "--force", "-y")
     # The reload failed on host a, so host b was not reloaded.

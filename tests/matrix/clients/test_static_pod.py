@@ -62,6 +62,7 @@ def test_a_static_pod_follows_new_certificates_cas_and_endpoints(lab, former):
 
     # A new CA and a new port need the manual's `reload`.
     clients.declare(lab, kube=client_from_the_manual())
+    drive.must(lab, "deploy", *confirm)
     drive.must(lab, "rotate-certs", "--ca", *confirm)
     kubelet.await_write(node)
     drive.edit(lab, ports="{client: 2479}")

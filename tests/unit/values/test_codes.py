@@ -45,6 +45,7 @@ backup-unconfirmed, backup-undone, backup-late, ca-keys-not-copied, renewal-inco
 backup-passed-over, backups-vanished,
 backup-untested, backups-exist, behind, ca-keys-lost, ca-replacement-unfinished, certificate-expired,
 certificate-expiring, client-api, client-endpoint, client-failing, client-file, client-login, client-port-closed,
+client-not-reloaded,
 client-rejected, client-settings, client-url-fails, cloned-host, connection-limit, corrupt, data-differs, data-lost,
 destroyed, disk-unmounted, downgrade-unfinished, etcd-error, even-voters, few-inodes, fewer-keys, first-identity,
 foreign-endpoint, frozen, host-busy, hosts-blank, inventory-outdated, just-booted, known-bugs, learner, locks-out,
@@ -83,7 +84,7 @@ inventory, latency, limits, member, memory, mounts, names, needrestart, network,
 proxy, release, sandbox, selinux, service, ssh, store, sudo, sudo log, systemd, unit
 """
 CERTIFICATES = """
-differs from disk, differs from laptop, expired, expiring, missing, not loaded, not seen, not yet valid, ok,
+differs from disk, differs from laptop, expired, expiring, former, missing, not loaded, not seen, not yet valid, ok,
 open key, refused, retired, revoked, unreadable, wrong issuer, wrong key, wrong names, wrong usages
 """
 WITH_OTHER_CODES = ("Exit", "Run")

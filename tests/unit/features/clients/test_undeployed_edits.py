@@ -89,7 +89,8 @@ def test_cron_keeps_the_targets_of_prometheus(site):
 def test_another_reload_holds_only_its_client_back_and_is_named_once_that_is_due(site):
     site.terminal.edit("systemctl reload patroni", "reboot")
     assert site.cron() == SILENCE
-    assert site.terminal.run("rotate-certs --passwords").code == exit_codes.REFUSED
+    for flag in ("--passwords", "--ca"):
+        assert site.terminal.run(f"rotate-certs {flag}").code == exit_codes.REFUSED
 
     site.wait(days=300)
     answer = site.cron()
@@ -106,6 +107,7 @@ def test_a_deployed_host_that_the_inventory_lacks_is_named_while_it_may_be_due(s
     site.terminal.edit("hosts: [db1, db2]", "hosts: [db1]")
     assert site.cron() == SILENCE
     assert site.terminal.run("rotate-certs --passwords").code == exit_codes.REFUSED
+    assert site.terminal.run("rotate-certs --ca -n -o json").json()["allow"] == ["locks-out"]
 
     site.wait(days=300)
     for _ in range(2):

@@ -311,9 +311,10 @@ def test_application_certificates_are_judged_by_dates_and_current_ca() -> None:
     assert (old.verdict, old.is_withdrawn, old.failing(4000 * DAY)) == (Validity.RETIRED, True, False)
 
     # Once the former CA's certificate has expired, it is no longer listed.
-    ended = judged_rows(replace(survey, now=BORN + 4000 * DAY))
-    assert ("billing", "application", "laptop") in ended
-    assert ("old", "application", "laptop") not in ended
+    assert ("old", "application", "laptop") not in judged_rows(replace(survey, now=BORN + 4000 * DAY))
+    # Another one is listed for a week after its end.
+    assert ("billing", "application", "laptop") in judged_rows(replace(survey, now=BORN + 36 * DAY))
+    assert ("billing", "application", "laptop") not in judged_rows(replace(survey, now=BORN + 38 * DAY))
 
 
 def test_advice_repeats_the_requested_expiry_window() -> None:
