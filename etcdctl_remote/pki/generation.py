@@ -151,6 +151,16 @@ class Generation:
         """The user and password with which tasks log in to etcd; None if they need no password."""
         return shared_secrets.login_in(self.auth_secrets)
 
+    @property
+    def nodes(self) -> set[str]:
+        """The nodes that have certificates."""
+        return {node for node, _ in self.credentials}
+
+    def without(self, nodes: Collection[str]) -> Generation:
+        """Return the generation without the certificates of these nodes."""
+        kept = {(node, kind): pair for (node, kind), pair in self.credentials.items() if node not in nodes}
+        return replace(self, credentials=kept, leaves={slot: self.leaves[slot] for slot in kept})
+
     def with_auth_secrets(self, *names: str) -> Generation:
         """Create each of the named shared secrets that does not exist yet."""
         created = {name: shared_secrets.new(name) for name in names if name not in self.auth_secrets}

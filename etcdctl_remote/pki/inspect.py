@@ -4,15 +4,17 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from functools import lru_cache
+from typing import get_args
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
+from ..desired.inventory.model import KeyType
 from ..values.secret import Secret
 from . import chain
-from .authority import USAGES, load_key, plain_name
-from .profiles import Profile, Usage
+from .authority import USAGES, common_name, load_key, plain_name
+from .profiles import Address, Profile, Usage
 
 _ECDSA: Mapping[str, str] = {"secp256r1": "ecdsa-p256", "secp384r1": "ecdsa-p384"}
 
@@ -102,6 +104,24 @@ def lacking_names(leaf: Leaf, profile: Profile) -> list[str]:
         if name not in certified and f"*.{domain}" not in certified:
             lacking.append(name)
     return sorted(lacking)
+
+
+def profile_like(leaf: Leaf, profile: Profile) -> Profile:
+    """Describe the successor of a leaf: it has the same names and key type. `profile` supplies what the leaf cannot."""
+    key = next((key for key in get_args(KeyType) if key == leaf.key_type), profile.key)
+    subject = common_name(leaf.certificate.subject) if is_adopted_leaf(leaf, profile) else profile.common_name
+    names = chain.extension(leaf.certificate, x509.SubjectAlternativeName)
+    if not names:
+        return replace(profile, key=key, common_name=subject)
+    addresses = names.get_values_for_type(x509.IPAddress)
+    return replace(
+        profile,
+        key=key,
+        common_name=subject,
+        dns=tuple(names.get_values_for_type(x509.DNSName)),
+        addresses=tuple(address for address in addresses if isinstance(address, Address)),
+        uris=tuple(names.get_values_for_type(x509.UniformResourceIdentifier)),
+    )
 
 
 def key_type(certificate: x509.Certificate | x509.CertificateSigningRequest) -> str:

@@ -29,6 +29,10 @@ class Trigger(enum.Enum):
     KEY_MISMATCH = enum.auto()
 
 
+BY_INVENTORY = frozenset({Trigger.NEW, Trigger.NAMES, Trigger.USAGES, Trigger.KEY_TYPE})
+"""The causes that only say that the inventory asks for another certificate than the present one."""
+
+
 @dataclass(frozen=True)
 class Reason:
     """A cause, and its text with dates and names."""

@@ -11,10 +11,10 @@ from .authority import Authority, Credential
 from .crl import Port
 from .csr import new_credential
 from .generation import EXPIRED, Authorities, Due, Generation, Slot, from_cas
-from .inspect import Leaf, read_leaf
+from .inspect import Leaf, profile_like, read_leaf
 from .outgoing_csr import Request
 from .profiles import Kind, Profile, node_profiles, split_names
-from .reasons import Reason, Renewal, Trigger, why_renew
+from .reasons import BY_INVENTORY, Reason, Renewal, Trigger, why_renew
 
 IF_MOVING = "if you are moving the same cluster to new, empty hosts, run `restore --from latest`"
 _NEW = Reason(Trigger.NEW, "new")
@@ -49,20 +49,23 @@ def renew_leaves(
 ) -> Generation:
     """Issue what `cluster` needs and `generation` lacks; leaves that are fine stay as they are.
 
-    The leaves of nodes that left the inventory are dropped only when something else changes. With
-    `moving`, the cluster goes to other hosts, so the inventory need not share an address with `generation`.
+    So do those of nodes that the inventory lacks, because it may be an old copy. With `moving`, the cluster goes to
+    other hosts, so the inventory need not share an address with `generation`.
     """
     if generation.authorities.own_peer:
         _refuse_other_peer_ca([generation.authorities], cluster)
     if not moving:
         refuse_other_nodes(generation, cluster)
     renewed = _issue_due_leaves(generation, cluster, now, due)
-    if renewed.unsaved_changes:
-        nodes = {node.name for node in cluster.nodes}
-        kept = {(node, kind): pair for (node, kind), pair in renewed.credentials.items() if node in nodes}
-        renewed = replace(renewed, credentials=kept, leaves={slot: renewed.leaves[slot] for slot in kept})
     replaced = [leaf for slot, leaf in generation.leaves.items() if renewed.leaves.get(slot) != leaf]
     return replace(renewed, replaced_leaves=(*generation.replaced_leaves, *replaced))
+
+
+def without_other_nodes(generation: Generation, cluster: ClusterSpec) -> Generation:
+    """Drop the leaves of nodes that have left the inventory, if the generation is to be saved anyway."""
+    if not generation.unsaved_changes:
+        return generation
+    return generation.without(generation.nodes - {node.name for node in cluster.nodes})
 
 
 def _issue_due_leaves(generation: Generation, cluster: ClusterSpec, now: datetime, due: Due) -> Generation:
@@ -71,15 +74,18 @@ def _issue_due_leaves(generation: Generation, cluster: ClusterSpec, now: datetim
     changes = list(generation.unsaved_changes)
     pending = dict(generation.pending_requests)
     stand_ins: dict[Authority, Authority] = {}  # by real CA: the throw-away CA that signs placeholders
-    for slot, profile in _slots(cluster, due):
+    for slot, wanted in _slots(cluster, due):
         owner, kind = slot
         signer = generation.authorities.signer(kind)
         if slot in pending and pending[slot].authority == signer:
             continue  # it has a placeholder for this CA already
         leaf = generation.leaves.get(slot)
-        reasons = why_renew(leaf, profile, signer, now, due.within) if leaf else [_NEW]
+        reasons = why_renew(leaf, wanted, signer, now, due.within) if leaf else [_NEW]
+        if due.like_for_like:
+            reasons = [reason for reason in reasons if reason.cause not in BY_INVENTORY]
         if not (reasons or due.force):
             continue
+        profile = profile_like(leaf, wanted) if leaf and due.like_for_like else wanted
         if signer.signs_after_consent:
             # The plan gets a placeholder leaf. `Store.sign_pending` replaces it once the operator has confirmed.
             pending[slot] = Request(owner, kind.value, profile, signer)

@@ -137,10 +137,12 @@ def expired_ports(authorities: Authorities, now: datetime) -> frozenset[Which]:
     return frozenset(which for which, ca in authorities.by_port.items() if ca.not_after <= now)
 
 
-def stranded_ports(generation: Generation, now: datetime) -> frozenset[Which]:
+def stranded_ports(generation: Generation, cluster: ClusterSpec, now: datetime) -> frozenset[Which]:
     """Return the ports with an expired leaf that cannot be renewed, because the key of their CA is lost."""
     authorities = generation.authorities
-    expired = {kind for (_, kind), leaf in generation.leaves.items() if leaf.not_after <= now}
+    nodes = {node.name for node in cluster.nodes}
+    leaves = generation.leaves.items()
+    expired = {kind for (node, kind), leaf in leaves if node in nodes and leaf.not_after <= now}
     needed_cas = [authorities.signer(kind) for kind in expired]
     return frozenset(which for which, ca in authorities.by_port.items() if ca.key_lost and ca in needed_cas)
 

@@ -41,7 +41,13 @@ from .generation import EXPIRED, Authorities, Due, Formed, Generation
 from .keyring import Keyring, Sealed, by_passphrase
 from .outgoing_csr import Request
 from .reasons import Reversal
-from .renewal import first_generation, refuse_other_signer, renew_leaves, with_signed_leaves
+from .renewal import (
+    first_generation,
+    refuse_other_signer,
+    renew_leaves,
+    with_signed_leaves,
+    without_other_nodes,
+)
 
 _EXTERNAL_MARKER = b"The key of this CA is not on this computer: see pki.external in the inventory.\n"
 
@@ -81,8 +87,12 @@ class Store:
         replacing: bool = False,
         moving: bool = False,
     ) -> Generation:
-        """Work out the next generation in memory: run `prepare_leaves`, and add the secrets that `auth` needs."""
-        prepared = self.prepare_leaves(cluster, now, due, replacing=replacing, moving=moving)
+        """Work out the next generation for a plan that compares the inventory with the members, and writes their units.
+
+        It has the leaves of `prepare_leaves` for only the inventory's nodes, and the secrets that `auth` needs.
+        """
+        renewed = self.prepare_leaves(cluster, now, due, replacing=replacing, moving=moving)
+        prepared = without_other_nodes(renewed, cluster)
         return prepared.with_auth_secrets(*shared_secrets.needed_names(cluster, prepared.leaves))
 
     def prepare_leaves(

@@ -31,6 +31,8 @@ class DesiredState:
     """Whether to leave members that must be replaced untouched until the others are back."""
     enables_tls: bool = False
     """Whether TLS may be turned on for the members. Only `deploy` has the steps for that."""
+    applies_names: bool = True
+    """Whether the certificates must have the inventory's names. A renewal like for like keeps those that are in use."""
 
     def spec(self, node: NodeSpec, host: HostState, *, formed: bool) -> HostSpec:
         """Return the host's desired state. Pass `formed=False` for a founding member that has never started."""

@@ -66,7 +66,7 @@ class LocalCertificates:
         return self.store().prepare(self.cluster, now, due or EXPIRED, replacing=replacing, moving=moving)
 
     def prepare_leaves(self, due: Due = EXPIRED) -> Generation:
-        """Like `prepare`, but without new secrets for `auth`. Only a plan that also writes the units can use those."""
+        """Like `prepare`, for a plan that writes no units: it adds no secret for `auth`, and drops no node."""
         return self.store().prepare_leaves(
             self.cluster, datetime.now(UTC), due, moving=self.access.proven_by_host
         )
@@ -118,23 +118,13 @@ class LocalCertificates:
         from ...pki import left_behind  # noqa: PLC0415 (as in `store`)
 
         stored = self.load()
-        former = sorted({node for node, _ in stored.credentials if node in names}) if stored else []
+        former = sorted(stored.nodes.intersection(names)) if stored else []
         if not (stored and former):
             return generation
         for name in () if is_cleaned else former:
             self.store().append(left_behind.record_files(stored, name), left_behind.FOLDER)
-        kept = {
-            (node, kind): pair for (node, kind), pair in generation.credentials.items() if node not in names
-        }
-        return replace(
-            generation,
-            credentials=kept,
-            leaves={slot: generation.leaves[slot] for slot in kept},
-            unsaved_changes=(
-                *generation.unsaved_changes,
-                *(f"{name} is no longer a node" for name in former),
-            ),
-        )
+        changes = (*generation.unsaved_changes, *(f"{name} is no longer a node" for name in former))
+        return replace(generation.without(names), unsaved_changes=changes)
 
     def _refuse_undated(self, generation: Generation) -> None:
         from .laptop_clock import refuse_undated  # noqa: PLC0415 (reading needs no clock)

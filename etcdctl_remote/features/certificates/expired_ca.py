@@ -86,7 +86,7 @@ def replace_expired_ca(session: Session, consent: Consent, generation: Generatio
 def replace_lost_ca(session: Session, consent: Consent, stored: Generation, now: datetime) -> Plan:
     """Replace the CAs that cannot renew their expired leaves; return the plan that was carried out."""
     cluster = session.cluster
-    replaced = rotation.replace_at_once(stored, cluster, now, rotation.stranded_ports(stored, now))
+    replaced = rotation.replace_at_once(stored, cluster, now, rotation.stranded_ports(stored, cluster, now))
     preface = Plan(f"replace the lost CA of {cluster.name}")
     preface = preface.with_objection(Refused.unchanged(KEY_LOST, FIND_THE_KEY))
     if "client" in rotation.ports_being_replaced(replaced):

@@ -207,7 +207,7 @@ def _notes(
         "The next `deploy` removes it there"
         for name, holders in from_nodes.minority_cas(files).items()
     ]
-    if rotation.stranded_ports(generation, datetime.now(UTC)):
+    if rotation.stranded_ports(generation, cluster, datetime.now(UTC)):
         notes.append(f"{expired_ca.KEY_LOST}: run `rotate-certs --ca`, which shows the ways to repair that")
     elif generation.authorities.client.key_lost:
         notes += [

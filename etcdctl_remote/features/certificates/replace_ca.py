@@ -76,7 +76,7 @@ def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     _refuse_unfinished_if_fresh(stored, task)
     if rotation.expired_ports(stored.authorities, now):
         return expired_ca.replace_expired_ca(session, consent, stored)
-    if rotation.stranded_ports(stored, now) and not cluster.pki.external:
+    if rotation.stranded_ports(stored, cluster, now) and not cluster.pki.external:
         _refuse_partial_replacement(task)
         return expired_ca.replace_lost_ca(session, consent, stored, now)
     refuse_lacking(cluster, stored)

@@ -6,6 +6,7 @@ Dangers, and what is done about them:
   it is installed, and both ports get a new connection before the next member is touched.
 - With a wrong clock on this computer, all leaves look expired, or new ones get dates that no member accepts: refused.
 - An older copy of the store brings back other CAs, or certificates that were revoked: refused.
+- The inventory may have an address that a member does not use yet, or any more: see `moved_members`.
 - A member is unhealthy for another reason, so one more failure may cost the quorum: no other member is touched.
 
 Unhealthy members get their certificates first, all at once; those that crashed are started. An unreachable
@@ -38,12 +39,14 @@ from ...observed.host.unit_state import YOUNG
 from ...observed.state import ClusterState, HostState
 from ...pki import rotation
 from ...pki.generation import Due, Generation
+from ...pki.profiles import Kind
 from ...pki.reasons import Reversal, renewals
 from ...plan import conditions
 from ...plan.key_uploads import refuse_recorded
 from ...plan.step import Note, Plan, Stage
 from ...plan.steps.node import WriteFiles
 from . import expired_ca
+from .moved_members import refuse_moved_members
 
 
 def rotate(session: Session, consent: Consent, due: Due) -> Plan:
@@ -55,11 +58,12 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
     stored = require_certificates(session)
     if rotation.expired_ports(stored.authorities, now):
         return expired_ca.replace_expired_ca(session, consent, stored)
-    desired = DesiredState(cluster, session.certs.prepare_leaves(due))
+    desired = DesiredState(cluster, session.certs.prepare_leaves(due), applies_names=not due.like_for_like)
     state = apply.observe(session, desired)
     refuse_wrong_clock(state)
     if expired_ca.was_interrupted(desired, state):  # an earlier run began to replace an expired CA
         return expired_ca.replace_expired_ca(session, consent, stored)
+    refuse_moved_members(desired, stored, state)
 
     planned = with_signing_notes(plan(desired, state, now), desired)
     sudo_log_check = start_in_background(refuse_recorded, session.fleet, planned)  # would sudo log a key?
@@ -71,8 +75,8 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
     if planned and (executed := confirm_and_execute(session, consent, planned, state, install)):
         return executed.result
     if not (planned or planned.incomplete or planned.notes):
-        first_to_expire = min(stored.leaves.values(), key=lambda leaf: leaf.not_after)
-        text = f"no node's certificate is due; the first expires on {first_to_expire.not_after:%Y-%m-%d}"
+        first_end = min(stored.leaf(node.name, kind).not_after for node in cluster.nodes for kind in Kind)
+        text = f"no node's certificate is due; the first expires on {first_end:%Y-%m-%d}"
         note = Note.fact(f"{text}, and is due in the last third of its life. --force renews them now")
         planned = planned.with_notes([note])
     return planned
@@ -279,7 +283,7 @@ def verify(session: Session, desired: DesiredState, now: datetime) -> None:
         lambda state: switch_certificates.describe_not_shown(not_served(state)),
         session.ui.tell,
     )
-    remaining = plan(replace(desired, generation=session.certs.prepare_leaves()), state, now)
+    remaining = plan(replace(desired, generation=require_certificates(session)), state, now)
     mismatches = not_served(state)
     if remaining or mismatches:
         raise Failed(

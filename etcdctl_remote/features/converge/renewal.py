@@ -61,6 +61,7 @@ def _count_due(session: Session, generation: Generation) -> int:
     issued = client_certificates.newest(session.certs.store())
     of_clients = (issued[client.name].leaf for client in session.cluster.clients if client.name in issued)
     signer = generation.authorities.signer
-    leaves = [(leaf, signer(kind)) for (_, kind), leaf in generation.leaves.items()]
+    nodes = {node.name for node in session.cluster.nodes}
+    leaves = [(leaf, signer(kind)) for (node, kind), leaf in generation.leaves.items() if node in nodes]
     leaves += [(leaf, signer(Kind.CLIENT)) for leaf in of_clients]
     return sum(is_due(leaf, ca.not_after, now) for leaf, ca in leaves)

@@ -79,7 +79,7 @@ def _node_faults(desired: DesiredState, name: str, ahead: timedelta) -> Iterator
         leaf = desired.generation.leaf(name, kind)
         credential = desired.generation.credential(name, kind)
         yield from (f"{kind.value}: {fault}" for fault in _leaf_faults(leaf, credential, clock))
-        if lacking := lacking_names(leaf, profiles[kind]):
+        if desired.applies_names and (lacking := lacking_names(leaf, profiles[kind])):
             yield f"{kind.value}: the certificate is not valid for {', '.join(lacking)}"
         bundle = desired.generation.peer_ca_bundle if kind is Kind.PEER else desired.generation.ca_bundle
         if not chain.leads_to(leaf.certificate, credential.intermediates, chain.load(bundle)):
