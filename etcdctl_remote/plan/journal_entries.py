@@ -128,6 +128,15 @@ def entries_of(inventory: Path, event: str) -> Iterator[Entry]:
         yield from (entry for entry in entries(lines) if entry["event"] == event)
 
 
+def known_runs(inventory: Path) -> set[str]:
+    """Return the IDs of a folder's own runs, and of other folders' runs whose values its inventory has had."""
+    runs = set[str]()
+    with suppress(UsageError):  # as above
+        for past in entries(read_lines(journal_path(inventory))):
+            runs |= {past["run"], *map(str, past.get("runs") or ())}
+    return runs
+
+
 def recorded_backups(lines: Iterable[str]) -> tuple[tuple[str, ...], frozenset[str]]:
     """Return the names of the backups taken from here, in order, and the checksums of all recorded manifests.
 

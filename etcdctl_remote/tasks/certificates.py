@@ -42,6 +42,7 @@ if TYPE_CHECKING:
 RESTORE = read_policy("certs.restore", mode="command", store=StoreUse.REPLACES)  # for asking the hosts
 
 RENEWAL = TaskPolicy("rotate-certs", needs_all_hosts=False, writes_units=False, keeps_schedule=False)
+PKI_KEYS = ("pki.names", "pki.key")
 CA_NAMES = ("client", "peer")
 """The values of --ca-only."""
 
@@ -312,7 +313,8 @@ def rotate_certs(
         clients = ClientUpdate(to_renew=due if includes_clients and not back else None)
         renewal = Ending.of("rotate-certs", only=only, node=node, within=within, force=force)
         ending = BY_DEPLOY if back else renewal
-        policy = replace(RENEWAL, unshared=unshared, writes_units=back, clients=clients, ending=ending)
+        policy = replace(RENEWAL, unshared=unshared, clients=clients, ending=ending)
+        policy = replace(policy, writes_units=True) if back else replace(policy, named_for=PKI_KEYS)
         operation = Deferred(lambda: _renewal(due, back=back))
         journal_flags = {"only": only, "node": node, "within": within, "force": force, "back": back}
         run_and_report(policy, operation, flags, "done", journal_flags=journal_flags, quiet=if_needed)
@@ -331,7 +333,7 @@ def _replace_cas(flags: ChangeFlags, request: CaRequest, ca_only: str, *, unshar
 
     clients = ClientUpdate(new_ca="client" in request.which)
     ending = Ending.of("rotate-certs", ca=not ca_only, ca_only=ca_only)
-    policy = TaskPolicy("rotate-certs", clients=clients, unshared=unshared, ending=ending)
+    policy = TaskPolicy("rotate-certs", named_for=PKI_KEYS, clients=clients, unshared=unshared, ending=ending)
     operation = functools.partial(replace_ca, task=request)
     journal_flags = {"ca": ca_only or "all", "pause": request.pause}
     run_and_report(policy, operation, flags, "done", journal_flags=journal_flags)

@@ -10,6 +10,9 @@ from ..values.ending import Ending
 from .runner.flags import choose_inventory, command, helps
 from .runner.running import ChangeFlags, changing, look, run_and_report, screen
 
+SETTINGS = ("settings.",)
+"""Another version may need other settings, so they change with it."""
+
 
 @command
 def versions(context: Context, inventory: str = "", output: str = "text") -> None:
@@ -66,7 +69,7 @@ def upgrade(context: Context, flags: ChangeFlags, to: str = "", pause: bool = Fa
     target = parse_upgrade_target(to)
     load(choose_inventory(flags.inventory))  # refuses an invalid inventory
     upgrade_members = functools.partial(operation, request=UpgradeRequest(target, pause))
-    policy = TaskPolicy("upgrade", clients=None, ending=Ending.of("upgrade", to=to))
+    policy = TaskPolicy("upgrade", named_for=SETTINGS, clients=None, ending=Ending.of("upgrade", to=to))
     run_and_report(policy, upgrade_members, flags, "done", journal_flags={"to": to, "pause": pause})
 
 
@@ -90,5 +93,5 @@ def downgrade(context: Context, flags: ChangeFlags, to: str = "") -> None:
     is_exact = to.count(".") == 2  # X.Y.Z, which is parsed like an upgrade's target; otherwise X.Y
     target = parse_upgrade_target(to) if is_exact else parse_downgrade_target(to)
     downgrade_members = functools.partial(operation, newest=target, exact=is_exact)
-    policy = TaskPolicy("downgrade", clients=None, ending=Ending.of("downgrade", to=to))
+    policy = TaskPolicy("downgrade", named_for=SETTINGS, clients=None, ending=Ending.of("downgrade", to=to))
     run_and_report(policy, downgrade_members, flags, "done. Next: `backup`", journal_flags={"to": to})

@@ -17,6 +17,8 @@ HASHED = "#"  # the prefix of a hashed value
 RECIPIENT = "pki.shared.recipients."  # the prefix of the key for each operator's public key
 ADDRESS = "addresses."  # the prefix of the key for each node's address
 SCHEDULE = "backup.schedule"  # the key of the timer, and the prefix of those for its interval and limits
+KEEP = "backup.keep"
+ENCRYPT = "backup.encrypt."  # the prefix of the key for each reader of the backups
 _PLAIN = re.compile(r"[0-9.]+[a-z]{0,2}|true|false")  # values that cannot be private, such as 30m
 
 
@@ -45,6 +47,8 @@ def summary(cluster: ClusterSpec) -> dict[str, str]:
         **{f"clients.{client.name}": _access(client) for client in cluster.clients},
         **{key: value for client in cluster.clients for key, value in _delivery(client).items()},
         **{recipient_key(recipient): "listed" for recipient in recipients},
+        KEEP: " ".join(f"{rule}={count}" for rule, count in asdict(cluster.backup.keep).items()),
+        **{encrypt_key(recipient): "listed" for recipient in cluster.backup.encrypt},
         **dict(_settings(cluster)),
         **_schedule(cluster),
     }
@@ -68,9 +72,17 @@ def node_of_address(key: str) -> str:
 
 
 def recipient_key(recipient: str) -> str:
-    """Name a public key by its last characters, so that a person can find it. The comment of an SSH key is ignored."""
-    key = recipient.split()[:2][-1]  # all of `age1…`, or the KEY of `ssh-ed25519 KEY COMMENT`
-    return RECIPIENT + re.sub("[^A-Za-z0-9]", "_", key[-12:])
+    """Name a public key by its last characters, so that a person can find it."""
+    return RECIPIENT + re.sub("[^A-Za-z0-9]", "_", _without_comment(recipient)[-12:])
+
+
+def encrypt_key(recipient: str) -> str:
+    return ENCRYPT + short_hash(_without_comment(recipient))
+
+
+def _without_comment(recipient: str) -> str:
+    """Return all of `age1…`, or the KEY of `ssh-ed25519 KEY COMMENT`."""
+    return recipient.split()[:2][-1]
 
 
 def _settings(cluster: ClusterSpec) -> Iterator[tuple[str, str]]:

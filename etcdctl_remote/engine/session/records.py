@@ -63,6 +63,14 @@ class Records:
         return next((copy for copy in credible if self.majority(copies.count(copy))), None)
 
     @property
+    def listed_nodes(self) -> set[str]:
+        """The nodes of the inventory that was deployed last."""
+        entries = self.last.inventory.items() if self.last else ()
+        return {
+            key.removeprefix("nodes.") for key, entry in entries if key.startswith("nodes.") and entry.value
+        }
+
+    @property
     def removed_nodes(self) -> set[str]:
         """The nodes whose removal from the inventory is recorded. `remove-node` records that last."""
         entries = self.last.inventory.items() if self.last else ()

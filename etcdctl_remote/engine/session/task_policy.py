@@ -91,6 +91,8 @@ class TaskPolicy:
     store: StoreUse = StoreUse.INSTALLS
     writes_units: bool = True
     """Whether the task may apply the inventory's settings to a member."""
+    named_for: tuple[str, ...] = ()
+    """The prefixes of the inventory's keys whose edits the task is meant to apply, although it is no `deploy`."""
     clients: ClientUpdate | None = ClientUpdate()
     """What the task does for the clients; None if it leaves them alone."""
     keeps_schedule: bool = True
@@ -104,7 +106,7 @@ class TaskPolicy:
     repairs_data: bool = False
     """Whether the task repairs one of several members with different data, so that the others may still differ after it."""
     sets_recipients: bool = False
-    """Whether the task adds keys to `pki.shared.recipients`, and may revert another folder's change of them."""
+    """Whether the task sets who may read the shared store and the backups, and which backups are kept."""
     needs_users: bool = True
     """Whether the etcd users that the nodes' certificates log in as must exist before the task plans."""
     during_restore: bool = False

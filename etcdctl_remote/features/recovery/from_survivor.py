@@ -14,6 +14,7 @@ from ...plan import conditions
 from ...plan.step import Note, Plan, Stage
 from ...values.dangers import Danger, Purpose
 from ...values.quantities import pluralize
+from ..backups.deployed_rules import exposures
 from ..backups.steps.recover import CrashesEtcd, Unreadable
 from ..backups.surviving_logs import Survivor, furthest, read_logs, require_log, same_cluster
 from . import rebuild
@@ -50,6 +51,7 @@ def plan(job: Rebuild, choice: Choice, cost: str) -> Plan:
     if job.pause and job.pause.old.revision is not None:
         notes.append(f"the database file of {chosen} has {pluralize(job.pause.old.key_count, 'key')}")
     notes += [side.describe(job.cluster, chosen) for side in choice.sides]
+    exposed = exposures(job.installation.session) if choice.sides else []  # each side is stored as a backup
     recovery = Plan(
         f"{job.task} {job.cluster.name} from {chosen}",
         (
@@ -58,7 +60,7 @@ def plan(job: Rebuild, choice: Choice, cost: str) -> Plan:
             *_after_stop(job, choice.best),
         ),
         (*notes, cost, rebuild.undo_note(job), *rebuild.lost_undo_notes(job)),
-        dangers=(Danger(Purpose.REBUILDS, cost),),
+        dangers=(Danger(Purpose.REBUILDS, cost), *exposed),
     )
     return rebuild.with_warnings(job, recovery)
 

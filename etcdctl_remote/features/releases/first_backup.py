@@ -17,6 +17,7 @@ from ...engine.session.session import Session
 from ...errors import Failed, Problem
 from ...plan.step import Plan
 from ...values.dangers import Circumstance, Danger
+from ..backups.deployed_rules import exposures
 from ..backups.locations.open import open_backup_store
 from ..backups.locations.store import BackupStore
 from ..backups.save import BackupRequest, backup, refuse_locked_out
@@ -40,6 +41,8 @@ class FirstBackup:
     """The backup of the half-done change that this run continues. It then needs no new one."""
     with_pki: bool = False
     """Whether the last backup has the certificate store. So must this one, because a restore takes it from the latest."""
+    exposed: tuple[Danger, ...] = ()
+    """Why the wrong people could read it."""
 
     @property
     def forecast(self) -> Plan:
@@ -52,7 +55,7 @@ class FirstBackup:
             return _without_backup(self.failures)
         places = ", ".join(store.url for store in self.stores)
         skipped = (f"a backup location is left out: {failure}" for failure in self.failures)
-        return Plan("", notes=(f"first, a backup is taken into {places}", *skipped))
+        return Plan("", notes=(f"first, a backup is taken into {places}", *skipped), dangers=self.exposed)
 
     def take(self, session: Session, consent: Consent) -> None:
         """Take the backup, if the forecast has announced it."""
@@ -86,7 +89,9 @@ def prepare_backup(session: Session, running: Collection[Version]) -> FirstBacku
         if len(set(running)) > 1:
             earlier += _of_half_done_change(listing, running)
     with_pki = bool(cluster.backup.encrypt) and any(manifest.pki for manifest in newest)
-    return FirstBackup(tuple(stores), tuple(failures), next(iter(earlier), None), with_pki)
+    return FirstBackup(
+        tuple(stores), tuple(failures), next(iter(earlier), None), with_pki, tuple(exposures(session))
+    )
 
 
 def _of_half_done_change(listing: Listing, running: Collection[Version]) -> Iterator[Manifest]:

@@ -20,7 +20,9 @@ from ...desired.etcd.versions import parse_known
 from ...desired.inventory import delivery_keys
 from ...desired.inventory.model import ClientTls, ClusterSpec, Version
 from ...desired.inventory.summary import (
+    ENCRYPT,
     HASHED,
+    KEEP,
     RECIPIENT,
     SCHEDULE,
     address_key,
@@ -34,6 +36,7 @@ from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
 from ...errors import Refused
 from ...observed.host.change_record import Author, Entry, InventoryEntry
+from ...plan.journal_entries import known_runs
 from ...plan.step import Plan
 from ...values.codes import Coded
 from ...values.dangers import Circumstance, Danger, Purpose
@@ -55,6 +58,13 @@ class Revert:
     def __str__(self) -> str:
         if node := node_of_address(self.key):
             return f"`nodes.{node}` was moved to another address by {self.by}, but this inventory still has the old one"
+        if self.key.startswith(ENCRYPT):
+            change, here = ("added to", "lacks") if self.applied else ("taken out of", "still has")
+            return f"a recipient was {change} `backup.encrypt` by {self.by}, but this inventory {here} it"
+        if self.drops_name:
+            return (
+                f"a name was added to the certificates by {self.by}, but `names` and `pki.names` here lack it"
+            )
         if self.readmits_recipient:
             change = "removed"
             here = "still has that key, whose owner would get ALL FUTURE SECRETS"
@@ -74,6 +84,16 @@ class Revert:
     @property
     def readmits_recipient(self) -> bool:
         return self.key.startswith(RECIPIENT) and bool(self.our_value)
+
+    @property
+    def takes_steps(self) -> bool:
+        """Whether a plan must run to apply the key. For another `backup.keep` or `reload`, only the record changes."""
+        return not (self.key.startswith((KEEP, ENCRYPT)) or delivery_keys.split(self.key)[0])
+
+    @property
+    def drops_name(self) -> bool:
+        """Whether the members' certificates would lose a name, by which applications may connect."""
+        return self.key == "pki.names" and not set(self.applied.split()) <= set(self.our_value.split())
 
     @property
     def changes_access(self) -> bool:
@@ -101,7 +121,7 @@ class Revert:
 def applies(policy: TaskPolicy, key: str) -> bool:
     """Whether a task brings the cluster to the inventory's value of a key."""
     section = key.partition(".")[0]
-    if key.startswith(RECIPIENT):
+    if key.startswith((RECIPIENT, KEEP, ENCRYPT)):
         return policy.sets_recipients
     if key.startswith(SCHEDULE):
         return policy.sets_schedule
@@ -109,7 +129,7 @@ def applies(policy: TaskPolicy, key: str) -> bool:
         return policy.sets_auth
     if policy.clients and key == f"nodes.{policy.clients.leaving}":  # the node that this task removes
         return True
-    return policy.installs if section == "pki" else policy.writes_units  # `installs`: certificates
+    return policy.writes_units or key.startswith(policy.named_for)
 
 
 def leaves_as_it_is(our_values: Mapping[str, str], key: str) -> bool:
@@ -132,7 +152,8 @@ def unseen_changes(session: Session) -> list[Revert]:
         if difference.brings_back:
             return _was_replaced(session.cluster, applied, difference)
         is_old_copy = entry.may_have_had(difference.our_value) and entry.number > last_included
-        return is_old_copy or difference.changes_access or (difference.removes_node and entry.came_back)
+        does_harm = difference.changes_access or difference.drops_name
+        return is_old_copy or does_harm or (difference.removes_node and entry.came_back)
 
     return list(filter(is_revert, differences))
 
@@ -144,10 +165,8 @@ def unseen_differences(session: Session) -> list[Revert]:
     )
     if not differences:
         return []
-    known_runs = set[str]()  # this folder's runs, and those whose values it has matched
-    for past in session.past_entries():
-        known_runs |= {past["run"], *map(str, past.get("runs") or ())}
-    return [each for each in differences if each.by.run not in known_runs or each.readmits_recipient]
+    known = known_runs(session.cluster.source)
+    return [each for each in differences if each.by.run not in known or each.readmits_recipient]
 
 
 def _differences(cluster: ClusterSpec, applied: Mapping[str, InventoryEntry]) -> list[Revert]:
@@ -162,18 +181,23 @@ def _differences(cluster: ClusterSpec, applied: Mapping[str, InventoryEntry]) ->
     ]
     if not differences:
         return []
-    before = _with_marked_nodes(cluster, applied)
-    with suppress(KeyError, ValueError):  # no version was applied, or one that is unknown here
-        before = replace(at_release(before, parse_known(applied["version"].value)), version=cluster.version)
-    explained = summary(before)
+    explained = summary(as_recorded(cluster, applied))
     marked_clients = {f"clients.{client.name}" for client in cluster.retired_clients}
     marked = marked_clients | {f"nodes.{node.name}" for node in cluster.retired_nodes}
     return [
-        each
+        replace(each, our_value=explained.get(each.key, "")) if each.drops_name else each
         for each in differences
         if (each.applied != explained.get(each.key, "") and each.key not in marked_clients)
         or (each.key in marked and applied[each.key].came_back)  # the mark may be that of the first removal
     ]
+
+
+def as_recorded(cluster: ClusterSpec, applied: Mapping[str, InventoryEntry]) -> ClusterSpec:
+    """Return the inventory as before its removals, and with the default settings of the recorded version."""
+    before = _with_marked_nodes(cluster, applied)
+    with suppress(KeyError, ValueError):  # no version was applied, or one that is unknown here
+        return replace(at_release(before, parse_known(applied["version"].value)), version=cluster.version)
+    return before
 
 
 def _with_marked_nodes(cluster: ClusterSpec, applied: Mapping[str, InventoryEntry]) -> ClusterSpec:
@@ -232,15 +256,12 @@ def version_was_changed_elsewhere(session: Session) -> bool:
 def reverted_by_task(policy: TaskPolicy, reverts: Sequence[Revert]) -> list[Revert]:
     """Keep the changes that this task would revert.
 
-    A change of `clients` also counts for a task that delivers files, because a removed client would get files again.
-    If the task writes units too, a client that this inventory lacks would miss new CAs or endpoints.
+    A client that this inventory lacks also counts for a task that writes units: it would miss new CAs or endpoints.
     """
 
     def misses_client(revert: Revert) -> bool:
         delivers = policy.clients is not None and revert.key.startswith("clients.")
-        removed_elsewhere = not revert.applied
-        missing_here = not revert.our_value
-        return delivers and (removed_elsewhere or (missing_here and policy.writes_units))
+        return delivers and policy.writes_units and not revert.our_value
 
     return [revert for revert in reverts if applies(policy, revert.key) or misses_client(revert)]
 
@@ -268,11 +289,13 @@ def _danger_code(policy: TaskPolicy, revert: Revert) -> Circumstance | None:
     changes_hosts = delivery_keys.split(revert.key)[1] == delivery_keys.HOSTS
     if revert.changes_access or changes_hosts or (revert.removes_node and policy.converges):
         return Circumstance.REVERTS_ACCESS
+    if revert.drops_name and not policy.rebuilds:  # it may be an edit, which must not hold up a restore
+        return Circumstance.LOCKS_OUT
     return Circumstance.BRINGS_BACK if revert.brings_back and policy.sets_auth else None
 
 
 def _warning(revert: Revert) -> str:
-    is_certain = revert.is_certain or revert.changes_access or revert.brings_back
+    is_certain = revert.is_certain or revert.changes_access or revert.brings_back or revert.drops_name
     return f"this plan {'REVERTS' if is_certain else 'MAY REVERT'} another folder's change: {revert}"
 
 

@@ -53,10 +53,12 @@ from ...remote.host import Command, Host
 from . import by_certificates, ca_keys, inventory_check
 from .shared_store import content_of, is_shared, not_shared, publish
 from .store_check import token_of
+from .undeployed_edits import stray_edits
 from .work_tracker import WorkTracker
 
 SECONDS = 15.0  # the timeout for writing the record on a host
 INSTALLED, UNINSTALLED = "installed", "uninstalled"  # for `scripts/lib/record.sh`
+OF_NODES = ("settings.", "pki.names")  # the keys to which each node adds its own values
 MAX_STATE_NUMBER = 10**9
 """A higher state number counts as forged. One near the record's limit would make the next record invalid."""
 
@@ -82,9 +84,11 @@ class Recorder:
         self._checked_cas: tuple[str, ...] = ()  # the CAs that are known to have no new, unshared key
         self._started = False  # whether a confirmed plan has begun
         self._summary = summary(session.cluster)  # the inventory's values, by key
-        unseen_keys = (revert.key for revert in inventory_check.unseen_differences(session))
-        # To apply another `reload` takes no step, so a deploy records such keys also if no plan starts.
-        self._unseen_keys = {key for key in unseen_keys if not delivery_keys.split(key)[0]}
+        # A deploy records the keys that take no step also if no plan starts. The `WarningsPart` asks before a revert.
+        self._unseen_keys = {
+            each.key for each in inventory_check.unseen_differences(session) if each.takes_steps
+        }
+        self._stray_edits = stray_edits(session, policy)
         self._entries_at_start = self._record.inventory
         generation = session.certs.readable()
         root = session.certs.store().root
@@ -190,6 +194,8 @@ class Recorder:
         with suppress(UsageError):
             edited = summary(reader.load(self._session.cluster.source))
             keys = {key for key in self._summary.keys() - edited.keys() if key.startswith("nodes.")}
+            if keys:
+                keys |= {key for key in (*self._summary, *edited) if key.startswith(OF_NODES)}
             if keys or self._policy.task == "readdress":
                 keys |= {key for key in self._summary.keys() ^ edited.keys() if key.startswith(ADDRESS)}
             if edited["version"] != self._summary["version"]:  # the default settings depend on the version
@@ -224,19 +230,23 @@ class Recorder:
             applies = inventory_check.applies(self._policy, key)
             if key in self._unseen_keys and not (applies and self._started):
                 continue
-            if not (applies or self._follows_recipient(key)) or inventory_check.leaves_as_it_is(
-                self._summary, key
-            ):
+            follows = self._follows_recipient(key) or (
+                self._policy.changes_members and key.startswith(OF_NODES)
+            )
+            if not (applies or follows) or inventory_check.leaves_as_it_is(self._summary, key):
                 continue
             if key not in entries or entries[key].value != value:
                 entries[key] = self._new_entry(entries.get(key), value)
         return entries
 
     def _not_reached(self, keys: Collection[str]) -> set[str]:
-        """Pick the keys of a removal or an upgrade that may still fail. To record it would make its revert a danger."""
+        """Pick the keys of a removal or an upgrade that may still fail. To record it would make its revert a danger.
+
+        Also pick the edits that this task gives to no member, or only to a new one.
+        """
         session = self._session
         generation = session.certs.readable() if session.cluster.leaving else None
-        certified = {node for node, _ in generation.credentials} if generation else set()
+        certified = generation.nodes if generation else set()
         members = certified.intersection(session.cluster.leaving)
         waiting = {
             key for key in keys if key.removeprefix("nodes.") in members or node_of_address(key) in members
@@ -244,6 +254,8 @@ class Recorder:
         running = member_versions(session.cluster, session.observer.last_seen).values()
         if self._policy.converges and any(version < session.cluster.version for version in running):
             waiting |= {key for key in keys if key.startswith(("version", "settings."))}
+        if self._policy.changes_members or not self._started:
+            waiting |= self._stray_edits
         return waiting | set(filter(self._forgets_client_host, keys))
 
     def _forgets_client_host(self, key: str) -> bool:

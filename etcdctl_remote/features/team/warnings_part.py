@@ -1,4 +1,4 @@
-"""The part of a change that warns if its plan would revert another folder's changes, or a newer store."""
+"""The part of a change that warns if its plan would revert another folder's changes, or bring an edit along."""
 
 from collections.abc import Iterator, Sequence
 
@@ -12,8 +12,10 @@ from ...pki.clients.issued import read_register
 from ...pki.generation import BUNDLES
 from ...plan.step import Plan
 from ...values.dangers import Danger, Purpose
+from ..backups.deployed_rules import exposures
 from . import by_certificates, inventory_check, store_check
 from .inventory_check import Revert
+from .undeployed_edits import brought_along
 
 COMES_BACK = {
     history.AUTHORITIES: "the old CAs come back: clients with a certificate from a newer CA are locked out",
@@ -29,17 +31,21 @@ class WarningsPart(Part):
     """Adds warnings to the task's plan, and no steps. The constructor refuses a revert that needs `--outdated`."""
 
     def __init__(self, session: Session, policy: TaskPolicy, reverts: Sequence[Revert]) -> None:
+        self._session = session
         self._policy = policy
+        self._reverts_record = not all(revert.takes_steps for revert in reverts)
         self._warnings = inventory_check.warn_or_refuse(session, policy, reverts)
         if session.access.outdated_parts and policy.outdated:  # the store is old, and `--outdated` was given
             self._warnings = self._warnings.then(dangers(session))
+        if policy.sets_recipients:
+            self._warnings = self._warnings.with_dangers(exposures(session))
 
     def forecast(self, plan: Plan) -> Plan:
-        return self._warnings
+        return self._warnings.with_dangers(brought_along(self._session, self._policy, plan))
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
-        if self._warnings.dangers and self._policy.sets_recipients:
-            change.confirm(self, plan).guards.record_change()  # no step would record new recipients
+        if (self._warnings.dangers or self._reverts_record) and self._policy.sets_recipients:
+            change.confirm(self, plan).guards.record_change()  # no step would record these keys
         return change.forecast(self, plan)
 
 

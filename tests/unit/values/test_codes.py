@@ -74,7 +74,7 @@ apiserver, breaks-objects, brings-back, deletes-backups, deletes-dependents, del
 gives-up-writes, known-bugs, lets-in, locks-out, maybe-zombie, no-backup, no-tls, not-compared,
 other-manager, plain-clients, repeats-restore, reverts-access, revisions-go-back, serves-alone,
 several-deletions, stale-leader, starts-empty,
-loses-store, unchosen-upgrade,
+loses-store, unchosen-upgrade, applies-edits, exposes-backup,
 unknown-encryption-key, unknown-serial, unread-backups, unverified-backup, v2-keys
 """
 CHECKS = """

@@ -35,8 +35,7 @@ def reverted_keys(folder, policy=DEPLOY):
         (APP, WIDER, {"clients.app": True}, {}),
         (READER, APP, {"clients.app": True}, {}),
         (WIDER, APP, {"clients.app": False}, {}),  # the revert takes no right away
-        # A renewal delivers files to clients, so the removed client would get them again.
-        (APP, {}, {"clients.app": True}, {"clients.app": True}),
+        (APP, {}, {"clients.app": True}, {}),
     ],
 )
 def test_only_the_folder_that_never_had_the_value_reverts_it(tmp_path, before, after, by_deploy, by_renewal):
