@@ -2,6 +2,8 @@
 
 import functools
 import sys
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -12,6 +14,7 @@ from invoke.exceptions import Exit
 
 from ..engine.session.cache import work_folder
 from ..engine.session.task_policy import StoreUse, read_policy, upkeep_policy
+from ..errors import Problem
 from ..local import presence
 from ..values.ending import Ending
 from .runner.flags import command, helps
@@ -19,21 +22,25 @@ from .runner.inventory_choice import choose_inventory
 from .runner.running import (
     ChangeFlags,
     changing_without_question,
+    consent_on,
     look,
     run_and_report,
     screen,
+    show_dry_run,
     user_interface,
 )
 
 if TYPE_CHECKING:
     from ..desired.inventory.model import ClusterSpec
     from ..engine.session.user_interface import UserInterface
+    from ..features.backups.list import Listings
     from ..features.backups.publish import SavedBackup
     from ..features.backups.save import BackupRequest
     from ..features.backups.timer_backups import TimerBackups
+    from ..values.dangers import Danger
 
 
-@changing_without_question
+@command
 @helps(
     node="take the snapshot from this node (default: the most up-to-date follower)",
     drill="skip the drill, which restores the backup as a test and compares it with the member's data",
@@ -50,6 +57,10 @@ def backup_save(
     output: str = "text",
     accept: bool = False,
     partial: bool = False,
+    confirm: str = "",
+    allow: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
+    yes: bool = False,
+    dry_run: bool = False,
 ) -> None:
     """Take a backup of the cluster's data.
 
@@ -58,20 +69,46 @@ def backup_save(
     in the inventory). Exits 1 if any step fails, or a member holds other data.
     Without a quorum, it saves the best member as unconfirmed, and exits 1.
     If the cluster's revision has fallen, the backup does not count either.
+    It asks only if another folder has deployed a `backup.encrypt` that keeps
+    out someone who could read this backup.
 
     Example: `etcdctl-remote backup`
     """
     from ..console.run.progress import progress
+    from ..desired.inventory.reader import load
+    from ..features.backups.deployed_rules import exposures
     from ..features.backups.save import BackupRequest
     from ..features.backups.views.backup_results import saved_document, saved_text
     from ..features.members import arguments
+    from ..plan.step import Plan
+    from .runner.allow import parse_allowed
 
     out = screen(output)
     path = choose_inventory(inventory)
     arguments.refuse_unknown_names(path, node)
+    cluster = load(path)
+    consent = consent_on(out, yes=yes, dry_run=dry_run)
+    consent = replace(
+        consent, cluster=cluster.name, inventory=path, confirm=confirm, allowed=parse_allowed(allow)
+    )
+    consent.refuse_other_name()
+    plan = Plan(
+        f"back up {cluster.name}",
+        if_empty=f"no host changes, and the backup goes to {', '.join(cluster.backup.to)}",
+    )
+    if dry_run:
+        dangers = look("backup", exposures, inventory, output)
+        show_dry_run(out, plan.with_dangers(dangers), ChangeFlags(inventory, output, yes, dry_run, confirm))
+        return
+
+    def ask(dangers: Sequence[Danger]) -> None:
+        consent.obtain(plan.with_dangers(dangers))
+
     request = BackupRequest(drill, node, accept=accept, partial=partial)
     with progress(out) as listen:
-        result = take_backup(path, user_interface(out, listen), request, with_pki=with_pki)
+        result = take_backup(
+            path, user_interface(out, listen), request, accept_dangers=ask, with_pki=with_pki
+        )
     for warning in (*result.problems, *result.warnings):
         out.warn(warning.sentence)
     out.result(saved_text(result), saved_document(result))
@@ -80,10 +117,19 @@ def backup_save(
 
 
 def take_backup(
-    path: Path, ui: UserInterface, request: BackupRequest, *, with_pki: bool = False
+    path: Path,
+    ui: UserInterface,
+    request: BackupRequest,
+    *,
+    accept_dangers: Callable[[Sequence[Danger]], None],
+    with_pki: bool = False,
 ) -> SavedBackup:
-    """Connect, and take a backup. Unlike the inventory's key, `with_pki` refuses if there is no certificate store."""
+    """Connect, and take a backup. Unlike the inventory's key, `with_pki` refuses if there is no certificate store.
+
+    `accept_dangers` is called only if there are any, and raises unless the backup may be taken.
+    """
     from ..desired.inventory.reader import load
+    from ..features.backups.deployed_rules import exposures
     from ..features.backups.locations.open import open_backup_stores
     from ..features.backups.save import backup, refuse_locked_out
     from ..features.backups.with_pki import seal_pki
@@ -103,6 +149,8 @@ def take_backup(
     }
     policy = read_policy("backup", mode="command")  # may run commands on hosts, without the lock
     with work_folder() as folder, open_session(path, policy, ui=ui, arguments=journal_flags) as session:
+        if dangers := exposures(session):
+            accept_dangers(dangers)
         result = backup(session, stores, folder, request)
         if result.problems and session.journal:
             session.journal.exit = 1
@@ -190,7 +238,6 @@ def backup_list(
 def _list_on_hosts(cluster: ClusterSpec, inventory: str, output: str) -> TimerBackups:
     """Ask the hosts for their timers' backups. No fault of theirs may hide the locations: the hosts may all be lost."""
     from ..desired.inventory.abilities import allows
-    from ..errors import Problem
     from ..features.backups.timer_backups import TimerBackups, none_listed, read_timer_backups
 
     if not allows(cluster, "backup.schedule"):
@@ -212,7 +259,8 @@ def backup_prune(
     the newest backup, the newest that passed a drill (a test restore), and the
     newest that includes certificates. Keeps the last backup from before a loss
     of data for 30 days, and a backup with writes that the cluster has given up
-    until you delete its files.
+    until you delete its files. Deletes nothing if another folder has deployed
+    another `backup.keep`.
 
     Example: `etcdctl-remote backup.prune --dry-run`
     """
@@ -231,6 +279,8 @@ def backup_prune(
         report = read_listings(cluster, stores, datetime.now(UTC), check_files=True)
         for line in describe_unknown_files(report):
             out.warn(line)
+        if any(place.to_delete for place in report.places):
+            _refuse_outdated_keep(cluster, report, ui)
         to_delete = BackupsView(report, only_to_delete=True)
         if dry_run:
             out.show(to_delete)  # as the result
@@ -246,6 +296,17 @@ def backup_prune(
     out.result(*prune_result(report, result, dry_run=dry_run))
     if result.problems:
         raise Exit(code=1)
+
+
+def _refuse_outdated_keep(cluster: ClusterSpec, report: Listings, ui: UserInterface) -> None:
+    """Ask the hosts which rule is deployed, if the backups show that they keep a record. They need not answer."""
+    from ..features.backups.deployed_rules import record_in_backups, refuse_outdated_keep
+    from .runner.open_session import open_session
+
+    if record := record_in_backups(report):
+        with suppress(Problem), open_session(cluster.source, read_policy("backup.prune"), ui=ui) as session:
+            record = session.records.last or record
+    refuse_outdated_keep(cluster, record)
 
 
 @command

@@ -40,7 +40,8 @@ def maintain(
     Takes a backup if the newest is older than a quarter of `backup.max_age`,
     deletes old backups, and renews the certificates that are due. Then checks
     the health, the certificates and the backups. Prints nothing if no person
-    is needed, and otherwise exits 1. Never stops a member or accepts a danger.
+    is needed, and otherwise exits 1. Never stops a member, accepts a danger,
+    or applies an edit of the inventory to the cluster.
 
     Example: `etcdctl-remote maintain -y`
     """
@@ -89,9 +90,10 @@ def _consent(out: Output, *, yes: bool, dry_run: bool) -> Consent:
 
 def _back_up(path: Path, ui: UserInterface) -> SavedBackup:
     from ..features.backups.save import BackupRequest
+    from ..features.maintain.maintain import refuse_exposure
     from .backups import take_backup
 
-    return take_backup(path, ui, BackupRequest())
+    return take_backup(path, ui, BackupRequest(), accept_dangers=refuse_exposure)
 
 
 def _prune(path: Path, ui: UserInterface, consent: Consent) -> tuple[Iterable[str], Iterable[Problem]]:
@@ -112,15 +114,14 @@ def _prune(path: Path, ui: UserInterface, consent: Consent) -> tuple[Iterable[st
 
 
 def _renew(path: Path, ui: UserInterface, consent: Consent, *, may_be_thrown_away: bool) -> Plan:
-    from ..features.certificates.rotate import rotate
-    from ..features.maintain.maintain import refuse_unkept_store
-    from ..pki.generation import DUE
+    from ..features.maintain.maintain import refuse_unkept_store, renew
+    from ..pki.generation import UPKEEP
     from .certificates import RENEWAL
     from .runner.open_session import open_session
     from .runner.parts import run_with_parts
 
     policy = replace(
-        RENEWAL, unshared=False, clients=ClientUpdate(to_renew=DUE), ending=Ending("rotate-certs")
+        RENEWAL, unshared=False, clients=ClientUpdate(to_renew=UPKEEP), ending=Ending("rotate-certs")
     )
     ui = replace(ui, work_left=[])
     if consent.dry_run:
@@ -140,7 +141,7 @@ def _renew(path: Path, ui: UserInterface, consent: Consent, *, may_be_thrown_awa
             inventory=path,
             refuse_edited_inventory=session.guards.refuse_edited_inventory,
         )
-        plan = run_with_parts(session, in_session, policy, partial(rotate, due=DUE))
+        plan = run_with_parts(session, in_session, policy, renew)
         if plan and consent.dry_run and may_be_thrown_away:  # a dry run shows no plan
             refuse_unkept_store(session)
         if plan.incomplete and session.journal:

@@ -1,10 +1,12 @@
 """Decide which work is due, so that an hour without any takes no lock and writes no journal."""
 
+from contextlib import suppress
+
 from ...desired.inventory.abilities import has_store
 from ...engine.session.session import Session
 from ...errors import Problem
 from ...observed.certificates.report_model import APPLICATION, CertReport, Row, Validity
-from ...pki.generation import DUE
+from ...pki.generation import UPKEEP
 from ...pki.profiles import Kind
 from ...pki.reasons import is_due
 from ..backups.list import Listings
@@ -24,7 +26,7 @@ def is_backup_due(listings: Listings, status: Status | None) -> bool:
 
 
 def is_renewal_due(session: Session, report: CertReport) -> bool:
-    """Whether `rotate-certs` has work. If the store cannot tell, the renewal runs and explains why."""
+    """Whether a renewal like for like has work."""
     if not has_store(session.cluster):
         return False
     generation = session.certs.readable()
@@ -40,7 +42,6 @@ def is_renewal_due(session: Session, report: CertReport) -> bool:
 
     if any(map(has_work, report.rows)):
         return True
-    try:  # the other reasons, such as a new name in the inventory
-        return bool(generation and session.certs.prepare_leaves(DUE).unsaved_changes)
-    except Problem:
-        return True
+    with suppress(Problem):  # an edit that stands in the way of a renewal matters only once that is due
+        return bool(generation and session.certs.prepare_leaves(UPKEEP).unsaved_changes)  # for another issuer
+    return False

@@ -3,6 +3,8 @@
 Dangers, and what is done about them:
 
 - Nobody watches. So no plan may stop a member or have a danger, not even at a terminal: see `refuse_harm`.
+- The inventory may be older or newer than the cluster. No edit is applied: certificates are renewed like for like, only
+  for nodes that are `deployed`, and `backups/deployed_rules.py` guards the backups.
 - A new folder may be thrown away after the run, and with it the renewed store: see `refuse_unkept_store`.
 - One broken part, such as a full location, could starve the others for months. Each part runs whatever the others did.
 - A mail every hour teaches people to ignore it. A held lock is no finding, until a certificate is near its end.
@@ -10,7 +12,7 @@ Dangers, and what is done about them:
 Each part has a session of its own, with that task's checks, lock and entries in the journal.
 """
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -19,15 +21,20 @@ from pathlib import Path
 
 from ...desired.inventory.model import ClusterSpec
 from ...engine.session import prometheus
+from ...engine.session.consent import Consent
 from ...engine.session.session import Session
 from ...errors import Locked, Problem, Refused
 from ...local.background import start_in_background
 from ...observed.certificates.report_model import CertReport
+from ...observed.host.change_record import Record
+from ...pki.generation import UPKEEP
 from ...plan.permit import dangers, stops
 from ...plan.step import Plan
 from ...values.codes import Coded
+from ...values.dangers import Danger
 from ...values.finding import Finding
 from ..backups import list as backups
+from ..backups.deployed_rules import CATCH_UP, exposures, record_in_backups, refuse_outdated_keep
 from ..backups.known import has_stored_before
 from ..backups.list import Listings, StoreListing
 from ..backups.locations.open import Ask, open_backup_stores
@@ -37,10 +44,11 @@ from ..backups.unkept import about_unkept, as_kept
 from ..backups.vanished import find_vanished, record_changes
 from ..certificates import metrics
 from ..certificates.list import certs
+from ..certificates.rotate import rotate
 from ..converge.renewal import MAY_BE_THROWN_AWAY
 from ..status.report import Status
 from ..status.status import status
-from . import due, findings
+from . import deployed, due, findings
 
 
 @dataclass(frozen=True)
@@ -86,6 +94,9 @@ class _Look:
     status: Status | None = None
     certificates: CertReport | None = None
     renewal_due: bool = False
+    unlisted_members: Sequence[Finding] = ()
+    record: Record | None = None
+    exposed: Sequence[Danger] = ()
     failure: Problem | None = None
 
     def findings(self) -> Iterator[Finding]:
@@ -95,6 +106,7 @@ class _Look:
             yield from findings.about_health(self.status)
         if self.status and self.certificates:  # without a status, no host has answered
             yield from findings.about_certificates(self.certificates, self.status)
+        yield from self.unlisted_members
 
 
 def maintain(cluster: ClusterSpec, run: Procedures, metrics_file: Path | None, *, dry_run: bool) -> Report:
@@ -108,14 +120,17 @@ def maintain(cluster: ClusterSpec, run: Procedures, metrics_file: Path | None, *
     report.findings.extend(find_vanished(cluster, listings))
 
     report.backup_due = due.is_backup_due(listings, look.status)
-    if report.backup_due and not dry_run:
+    if report.backup_due and dry_run:
+        with report.attempt("the backup"):
+            refuse_exposure(look.exposed)
+    elif report.backup_due:
         _back_up(cluster, report, run)
         listings = list_backups()
-    if dry_run:
-        report.deleted = [backup.name for place in listings.places for backup in place.to_delete]
-    elif any(place.to_delete for place in listings.places):
-        _prune(report, run)
-        listings = list_backups()
+    if any(place.to_delete for place in listings.places):
+        with report.attempt("pruning"):
+            refuse_outdated_keep(cluster, look.record or record_in_backups(listings))
+            _prune(report, run, listings)
+        listings = listings if dry_run else list_backups()
     if look.renewal_due:
         _renew(report, run)
         look = look if dry_run or report.renewal_waits else _look(run)
@@ -133,6 +148,17 @@ def maintain(cluster: ClusterSpec, run: Procedures, metrics_file: Path | None, *
             of_certificates = metrics.exposition(look.certificates) if look.certificates else ""
             prometheus.write(metrics_file, of_certificates + backups.exposition(as_kept(cluster, listings)))
     return report
+
+
+def renew(session: Session, consent: Consent) -> Plan:
+    """Renew the members' certificates that are due, as they are."""
+    return rotate(deployed.with_renewable_nodes(session), consent, UPKEEP)
+
+
+def refuse_exposure(exposed: Sequence[Danger]) -> None:
+    """Refuse a backup that the wrong people could read."""
+    if exposed:
+        raise Refused(Coded("inventory-outdated", f"backups have stopped: {'; '.join(exposed)}"), CATCH_UP)
 
 
 def refuse_harm(plan: Plan) -> None:
@@ -159,8 +185,13 @@ def _look(run: Procedures) -> _Look:
     look = _Look()
     try:
         with run.connect() as session:
-            look.certificates = certs(session)  # first, because its metrics also tell of unreachable hosts
-            look.renewal_due = bool(session.fleet.hosts) and due.is_renewal_due(session, look.certificates)
+            look.record = session.records.last
+            look.exposed = exposures(session)
+            members = deployed.with_deployed_nodes(session)
+            # First, because its metrics also tell of unreachable hosts.
+            look.certificates = deployed.without_wished_names(certs(members))
+            look.renewal_due = bool(members.fleet.hosts) and due.is_renewal_due(members, look.certificates)
+            look.unlisted_members = list(deployed.about_unlisted_members(session, look.certificates.taken))
             look.status = status(session)
     except Problem as problem:
         look.failure = problem
@@ -188,11 +219,13 @@ def _back_up(cluster: ClusterSpec, report: Report, run: Procedures) -> None:
             report.findings.extend(findings.about_created_folders(saved.created_folders))
 
 
-def _prune(report: Report, run: Procedures) -> None:
-    with report.attempt("pruning"):
-        deleted, problems = run.prune()
-        report.deleted += deleted
-        report.findings.extend(findings.describe_failure("pruning", problem) for problem in problems)
+def _prune(report: Report, run: Procedures, listings: Listings) -> None:
+    if report.dry_run:
+        report.deleted = [backup.name for place in listings.places for backup in place.to_delete]
+        return
+    deleted, problems = run.prune()
+    report.deleted += deleted
+    report.findings.extend(findings.describe_failure("pruning", problem) for problem in problems)
 
 
 def _renew(report: Report, run: Procedures) -> None:
