@@ -86,6 +86,11 @@ def adopt(
     elif undo or finish:
         _undo_or_finish(flags, undo=undo)
     elif not (loaded := load(choose_inventory(flags.inventory))).managed:  # an inventory from `attach`
+        if has_import_flags:
+            raise UsageError.unchanged(
+                f"{loaded.source} is from `attach`, so this run only rewrites it, and would import no key",
+                "run `adopt` without --import first, review the inventory, then run this command again",
+            )
         _look_attached(flags, loaded, password)
     else:
         _take_over(flags, Imports(import_, import_peer, passphrase_from(passphrase, ask)), password)

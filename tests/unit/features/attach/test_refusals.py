@@ -10,6 +10,8 @@ from datetime import UTC, datetime
 from urllib.parse import urlsplit
 
 import pytest
+from invoke.context import Context
+from invoke.exceptions import Exit
 
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import AttachSpec
@@ -26,7 +28,9 @@ from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.pki.authority import Authority
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.runners import KUBEADM_MANIFEST, StaticPod, Unit
+from etcdctl_remote.tasks.collection import all_tasks
 from etcdctl_remote.tasks.runner import open_session
+from tests import exit_codes
 from tests.simulation.fake_hosts import command_result
 
 PLAIN = 'cluster: k8s\nversion: "3.6.18"\nnodes: {n1: 127.0.0.1}\n'
@@ -47,6 +51,16 @@ ATTACHED = 'managed: false\ncluster_id: "1f"\n'
 def test_mistakes_in_the_inventory_are_named(tmp_path, lines, error):
     with pytest.raises(BadInventory, match=error):
         reader.parse(PLAIN + lines, tmp_path / "k8s.yaml")
+
+
+def test_adopt_does_not_drop_a_ca_key_in_silence(tmp_path, monkeypatch):
+    """On an attached cluster's inventory, its first run only looks."""
+    monkeypatch.delattr(Fleet, "connect")
+    path = tmp_path / "k8s.yaml"
+    path.write_text(PLAIN + ATTACHED)
+    with pytest.raises(Exit) as end:
+        all_tasks()["adopt"](Context(), inventory=str(path), import_="ca.crt,ca.key")
+    assert (end.value.code, path.read_text()) == (exit_codes.USAGE, PLAIN + ATTACHED)
 
 
 def test_other_tasks_neither_connect_nor_write_a_file(tmp_path, monkeypatch):
