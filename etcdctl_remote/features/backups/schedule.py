@@ -143,7 +143,7 @@ def plan(cluster: ClusterSpec, observed: ScheduleState, request: Wanted) -> Plan
         tuple(stage for stage in stages if stage.steps),
         tuple(_left_out_notes(left_out, observed.state)),
         left_out=left_out,
-        incomplete=any(name in observed.state.hosts for name in left_out),  # reachable, but no member
+        incomplete=bool(left_out),
     )
 
 
@@ -255,6 +255,7 @@ def plan_removal(cluster: ClusterSpec, observed: ScheduleState) -> Plan:
         (Stage("Remove the schedule", tuple(steps)),) if steps else (),
         tuple(notes),
         left_out=unreachable,
+        incomplete=bool(unreachable),
     )
 
 

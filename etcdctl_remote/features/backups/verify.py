@@ -23,7 +23,7 @@ from .drill import DrillSite, describe
 from .fetch import Fetcher
 from .locations.store import BackupStore, Sent
 from .signing import sign_and_record
-from .stored.listing import read_listing, store_manifest
+from .stored.listing import Listing, read_listing, store_manifest
 from .stored.manifest import Drill, Manifest
 from .stored.order import newest_first
 from .stored.provenance import Provenance, read_provenance
@@ -45,10 +45,12 @@ class Verification:
     backups: tuple[VerifyResult, ...]
     store_errors: tuple[str, ...] = ()
     """Stores that did not respond, and why."""
+    skipped: tuple[str, ...] = ()
+    """The backups that were asked for, but have a damaged manifest."""
 
     @property
     def ok(self) -> bool:
-        return not self.store_errors and not any(backup.problem for backup in self.backups)
+        return not (self.store_errors or self.skipped or any(backup.problem for backup in self.backups))
 
 
 def verify(
@@ -58,12 +60,17 @@ def verify(
     state = observe_stable(session, within=SHORT_SETTLE) if session.fleet.hosts else ClusterState({})
     verifier = _Verifier(session, state, read_provenance(session.cluster), folder)
     chosen: list[tuple[BackupStore, Manifest]] = []
+    skipped: list[str] = []
     store_problems: list[Problem] = []
     for store in stores:
         try:
-            chosen += [(store, backup) for backup in verifier.choose(store, name, everything=everything)]
+            listing = read_listing(store, session.cluster.name, verifier.provenance)
+            backups = verifier.choose(store, listing, name, everything=everything)
         except Problem as problem:
             store_problems.append(problem)
+            continue
+        chosen += [(store, backup) for backup in backups]
+        skipped += [] if name else _skipped(listing, newer_than=() if everything else backups)
     if not chosen and store_problems:
         raise store_problems[0]
     if not chosen:
@@ -74,7 +81,13 @@ def verify(
     for store, manifest in chosen:
         result = verifier.drill(manifest, store, reporter)
         verified.append(verifier.record(manifest, store, result))
-    return Verification(tuple(verified), tuple(problem.message for problem in store_problems))
+    return Verification(tuple(verified), tuple(problem.message for problem in store_problems), tuple(skipped))
+
+
+def _skipped(listing: Listing, newer_than: Sequence[Manifest]) -> list[str]:
+    """Name the backups with a damaged manifest. A file without any is no backup: another run may be storing it now."""
+    damaged = (name for name in listing.unknown if listing.manifest_files[name])
+    return [name for name in damaged if all(name > backup.name for backup in newer_than)]
 
 
 @dataclass(frozen=True)
@@ -86,9 +99,10 @@ class _Verifier:
     provenance: Provenance
     folder: Path
 
-    def choose(self, store: BackupStore, name: str, *, everything: bool) -> Sequence[Manifest]:
+    def choose(
+        self, store: BackupStore, listing: Listing, name: str, *, everything: bool
+    ) -> Sequence[Manifest]:
         """List the backups to verify, newest first. By default the newest proven one is preferred to an unproven one."""
-        listing = read_listing(store, self.session.cluster.name, self.provenance)
         backups = listing.manifests
         if name in listing.unknown:
             raise Refused(

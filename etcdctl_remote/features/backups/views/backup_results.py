@@ -97,6 +97,7 @@ def verified_document(verification: Verification) -> dict[str, object]:
             for backup in verification.backups
         ],
         "silent": list(verification.store_errors),  # the locations that could not be read
+        "skipped": list(verification.skipped),
     }
 
 

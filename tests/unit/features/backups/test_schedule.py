@@ -206,7 +206,7 @@ def test_unreachable_node_keeps_its_turn_only_if_already_scheduled(tmp_path: Pat
     # A new schedule is made without n3.
     world = deployed_world(desired)
     changes = without_n3(world)
-    assert (changes.left_out, changes.incomplete) == (("n3",), False)
+    assert (changes.left_out, changes.incomplete) == (("n3",), True)
     assert changes.note_texts == ("n3 is skipped: timed out",)
     run(changes, world)
     assert {each.nodes for each in installed_schedules(desired, world) if each} == {("n1", "n2")}
@@ -257,6 +257,15 @@ def test_removal_deletes_all_schedule_files(tmp_path: Path) -> None:
     folder = schedule.folder(desired.cluster)
     assert {name: set(machine.paths) - {folder} for name, machine in world.machines.items()} == before
     assert not plan_removal(desired.cluster, observe_schedule(desired, world))
+
+
+def test_a_removal_that_misses_a_host_is_no_success(tmp_path: Path) -> None:
+    """That host keeps its timer, and the next change would copy it to the others again."""
+    desired = desired_cluster(tmp_path)
+    observed = observe_schedule(desired, scheduled_world(desired))
+    state = replace(observed.state.among(["n1", "n2"]), unreachable={"n3": "timed out"})
+    removal = plan_removal(desired.cluster, replace(observed, state=state))
+    assert (removal.hosts, removal.left_out, removal.incomplete) == (("n1", "n2"), ("n3",), True)
 
 
 def test_destroy_removes_the_backup_timer_first(tmp_path: Path) -> None:

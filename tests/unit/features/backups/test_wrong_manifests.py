@@ -74,6 +74,9 @@ def test_damaged_manifest_is_reported_and_skipped_by_all_backup_tasks(
     verified = verify(replace(fake_session(), ui=UserInterface(tell=messages.append)), [folder], tmp_path)
     assert [each.manifest.taken_at for each in verified.backups] == [NOW - timedelta(hours=1)]
     assert any(f"{bad.name} was skipped" in line for line in messages)
+    assert not replace(verified, backups=()).ok, "whatever the older backup shows, the newest was asked for"
+    assert verify(fake_session(), [folder], tmp_path, everything=True).skipped == (bad.name,)
+    assert verify(fake_session(), [folder], tmp_path, verified.backups[0].manifest.name).skipped == ()
     with pytest.raises(Refused, match=f"{bad.name} is not a valid backup: {bad.name}.json"):
         verify(fake_session(), [folder], tmp_path, bad.name)
 
