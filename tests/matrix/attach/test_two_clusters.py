@@ -19,10 +19,8 @@ ADD_EVENTS = r"""set -e; install -d -m 700 /var/lib/etcd-events
 sed -E 's/:2379/:2383/g; s/:2380/:2382/g; s|/var/lib/etcd|&-events|; s/\b(n[0-9])([="])/\1-events\2/g' \
   /etc/etcd.env >/etc/etcd-events.env
 sed s/etcd.env/etcd-events.env/ /etc/systemd/system/etcd.service >/etc/systemd/system/etcd-events.service
-systemctl daemon-reload; systemctl start --no-block etcd-events"""
-REMOVE_EVENTS = (
-    "systemctl stop etcd-events; rm -rf /etc/systemd/system/etcd-events.service /var/lib/etcd-events"
-)
+systemctl daemon-reload; systemctl enable -q --now --no-block etcd-events"""
+REMOVE_EVENTS = "systemctl disable -q --now etcd-events; rm -rf /etc/systemd/system/etcd-events.service /var/lib/etcd-events"
 
 
 def test_attach_lists_both_and_then_watches_the_chosen_one(lab3, tmp_path):
