@@ -8,9 +8,15 @@ from ...desired.inventory.model import ClusterSpec
 from ...local import presence
 from ...local.ci import is_ci
 from ...plan.journal_entries import entries_of
+from ...values.dangers import Circumstance, Danger
 
 LONGEST_JOB = timedelta(hours=6)
 """A folder that CI has used for longer is a workspace which its runner keeps."""
+LOSES_STORE = Danger(
+    Circumstance.LOSES_STORE,
+    "this folder is the new checkout of a CI job, and nobody keeps the keys and certificates that are made here. "
+    "Set `pki.shared`, or run this task in a folder that is kept",
+)
 
 
 def is_thrown_away(cluster: ClusterSpec) -> bool:
@@ -20,6 +26,11 @@ def is_thrown_away(cluster: ClusterSpec) -> bool:
     job_start = datetime.now(UTC) - LONGEST_JOB
     runs = entries_of(cluster.source, "start")
     return all(run.get("ci") and datetime.fromisoformat(run["at"]) > job_start for run in runs)
+
+
+def new_key_dangers(cluster: ClusterSpec) -> list[Danger]:
+    """Name the danger of a plan that makes CAs, if nobody would keep their keys."""
+    return [LOSES_STORE] if not cluster.pki.shared and is_thrown_away(cluster) else []
 
 
 def unkept_locations(cluster: ClusterSpec) -> list[str]:

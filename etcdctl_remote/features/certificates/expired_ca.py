@@ -35,6 +35,7 @@ from ...engine.rollout.switch_certificates import (
 )
 from ...engine.rollout.trials.new_certificates import refuse_invalid_leaves
 from ...engine.rollout.trials.new_settings import refuse_unstartable
+from ...engine.session.checkout import new_key_dangers
 from ...engine.session.consent import Consent
 from ...engine.session.laptop_clock import refuse_wrong_clock
 from ...engine.session.session import ConfirmedSession, Session
@@ -102,6 +103,7 @@ def _switch_at_once(session: Session, consent: Consent, generation: Generation, 
     desired = with_deployed_auth(desired, state)
     refuse_wrong_clock(state)
     planned = preface.then(with_signing_notes(plan(desired, state), desired))
+    planned = planned.with_dangers(new_key_dangers(session.cluster))
     apply.check_signable(session, desired)
     if not generation.pending_requests:
         refuse_invalid_leaves(desired, state)

@@ -26,6 +26,7 @@ from ...engine.rollout.desired_state import DesiredState, as_deployed
 from ...engine.rollout.lost_certificates import refuse_lacking, require_certificates
 from ...engine.rollout.plan_notes import with_signing_notes
 from ...engine.rollout.stability import look_again
+from ...engine.session.checkout import new_key_dangers
 from ...engine.session.consent import Consent
 from ...engine.session.exposed_cas import removed_recipient_has_access
 from ...engine.session.laptop_clock import refuse_wrong_clock
@@ -117,6 +118,7 @@ def _pass_through_states(
         plan = plan.with_notes([NEW_SECRETS])
     if plan:
         plan = plan.then(ca_replacement.check_deployed(session, stored, first))
+    plan = plan.with_dangers(new_key_dangers(cluster))
     _check_first_state(session, state, route)
 
     def enter_states(session: ConfirmedSession) -> Generation:

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from ...desired.host import schedule
 from ...desired.inventory.model import SharedSpec
 from ...engine.session.cache import work_folder
-from ...engine.session.checkout import is_thrown_away
+from ...engine.session.checkout import new_key_dangers
 from ...engine.session.session import Session
 from ...errors import Failed, Problem, Refused
 from ...pki import archive, history, reading
@@ -27,11 +27,6 @@ from ..backups.stored.listing import backup_pattern
 from ..backups.stored.manifest import STAMP
 from .destroy_marks import Location, destroyed_at, read_locations
 
-LOSES_STORE = Danger(
-    Circumstance.LOSES_STORE,
-    "this folder is the new checkout of a CI job, and nobody keeps the keys and certificates that are made here. "
-    "Set `pki.shared`, or run the first `deploy` in a folder that is kept",
-)
 _TO_RESTORE = when("to get its data back", see("backup.list").then(run("restore", from_="latest")))
 _TO_READ = when("to find out", "make that location readable, and run the task again")
 
@@ -47,7 +42,7 @@ class _Sign:
 def founding_dangers(session: Session) -> Plan:
     """Return a plan that has only the dangers."""
     cluster = session.cluster
-    plan = Plan("").with_dangers([LOSES_STORE] if not cluster.pki.shared and is_thrown_away(cluster) else [])
+    plan = Plan("").with_dangers(new_key_dangers(cluster))
     signs = list(_find_signs(session))
     if not signs:
         return plan

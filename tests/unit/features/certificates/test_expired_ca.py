@@ -67,6 +67,16 @@ def test_replacing_an_expired_ca_requires_the_cluster_name(make_deployment: Depl
     assert (deployment.stored_certificates.state_when_read, deployment.world.done) == (store_before, [])
 
 
+@pytest.mark.parametrize("age", [0, 120], ids=["valid", "expired"])
+def test_a_ci_job_makes_no_ca_that_nobody_keeps(make_deployment, monkeypatch, age):
+    deployment = make_deployment(born=days_ago(age), pki=SHORT_VALIDITY)
+    monkeypatch.setenv("CI", "true")
+    with pytest.raises(Refused) as refusal:
+        deployment.replace_ca(confirm="demo")
+    assert (refusal.value.code, deployment.world.done) == ("loses-store", [])
+    assert deployment.replace_ca(confirm="demo", allow="loses-store")
+
+
 def test_dry_run_shows_a_plan_and_changes_nothing(make_deployment: DeploymentFactory) -> None:
     deployment = expired_deployment(make_deployment)
     store_before = deployment.stored_certificates.state_when_read
