@@ -258,6 +258,17 @@ def test_status_names_the_backup_that_latest_would_refuse(operator, mark):
     assert operator.advised_command() == f"restore --from {backup}"
 
 
+def test_status_advises_a_backup_that_was_passed_over_only_if_no_other_is_left(operator):
+    restored = operator.back_up(writes=3)
+    garbage = operator.back_up(writes=6)
+    (store,) = open_backup_stores(operator.session().cluster)
+    store_mark(store, garbage, BackupMark.PASSED_OVER)
+    operator.apply_fates(EMPTIED, EMPTIED, EMPTIED)
+    assert operator.advised_command() == f"restore --from {restored}"
+    store.remove(restored)
+    assert operator.advised_command() == f"restore --from {garbage}"
+
+
 def test_the_ranking_learns_which_backups_were_undone(operator):
     kept = operator.back_up(writes=3)
     undone = operator.back_up(writes=6)

@@ -19,7 +19,7 @@ from etcdctl_remote.features.backups.copies import find_latest
 from etcdctl_remote.features.backups.latest_doubts import BackupUse
 from etcdctl_remote.features.backups.list import read_listings
 from etcdctl_remote.features.backups.locations.folder import Folder
-from etcdctl_remote.features.backups.marking import mark_undone
+from etcdctl_remote.features.backups.marking import mark_passed_over, mark_undone
 from etcdctl_remote.features.backups.prune import prune
 from etcdctl_remote.features.backups.stored.marks import BackupMark, store_mark
 from etcdctl_remote.features.backups.stored.provenance import Provenance
@@ -171,6 +171,21 @@ def test_the_undo_of_an_older_backups_restore_leaves_the_newest_alone(folder):
     older, newest = take(folder, keys=100, hour=0), take(folder, keys=100, hour=1)
     undo(older, folder.path)
     assert latest(folder) == newest
+
+
+@pytest.mark.parametrize("is_stored", [True, False])
+def test_a_restore_of_a_file_passes_over_every_backup_but_its_own_copy(folder, is_stored):
+    backups = [backup_with_keys(100, revision=10_000 + hour, hours_ago=24 - hour) for hour in range(2)]
+    for backup in backups:
+        store(folder, backup)
+    session = fake_session()
+    session = replace(session, cluster=replace(session.cluster, backup=BackupSpec(to=(folder.url,))))
+    checksum = backups[-1].sha256[:12] if is_stored else "0" * 12
+    mark_passed_over(session, RestoreNote("20261220T000000", ("n1",), False, source=checksum), restored=None)
+    if is_stored:
+        assert latest(folder) == backups[-1].name
+    else:
+        assert refusal(folder) == ("backup-passed-over", [f"restore --from {backups[-1].name}", "backup"])
 
 
 def test_a_location_that_is_away_during_the_undo_only_warns_and_one_mark_is_enough(folder, tmp_path):
