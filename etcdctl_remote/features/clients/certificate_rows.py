@@ -109,7 +109,7 @@ def _flaws(
         yield Finding(Validity.DIFFERS_FROM_LAPTOP, "the certificate store has another certificate", ROTATE)
     elif stored and stored.key_pem and (key is None or key.sha256 != FileSpec("", stored.key_pem).sha256):
         problem = f"{KEY} is not the one that was issued" if key else f"{KEY} is missing"
-        yield Finding(Validity.WRONG_KEY, problem, ROTATE)
+        yield Finding(Validity.WRONG_KEY, problem, ROTATE if key else run("deploy"))
     if generation and delivered.texts[CA] != generation.ca_bundle:
         problem = "has other CAs than the certificate store" if delivered.texts[CA] else "is missing or empty"
         yield Finding(Validity.DIFFERS_FROM_LAPTOP, f"{CA} {problem}", ROTATE)

@@ -17,6 +17,7 @@ from ...engine.session.progress import LAPTOP
 from ...engine.session.session import Session
 from ...pki.clients.issued import Issued
 from .delivered import Delivered
+from .files import KEY
 from .state import Place, places_of
 
 
@@ -39,7 +40,7 @@ class Deployed:
         """Leave out the hosts that have no files yet. A folder on this computer needs none: the store has the same."""
 
         def is_deployed(place: Place) -> bool:
-            if place in directories and directories[place].current:
+            if place in directories and KEY in directories[place].files:  # only the key shows the `group`
                 return True
             return place.client in self.known and (place.host == LAPTOP or place not in directories)
 

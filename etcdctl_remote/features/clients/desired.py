@@ -83,10 +83,16 @@ class DesiredClients:
         secrets = ClientSecrets(bundle, certificate, key or Secret(b""), self.logins.get(client.name))
         if self.deployed:
             client = replace(client, group=present.group)
-        endpoints = self.endpoints or dict(zip(present.endpoints, present.endpoints, strict=True))
+        endpoints = self.endpoints or {url: url for url in present.endpoints or self._listed_endpoints}
         same_members = self.keeps_members and list(endpoints.values()) == present.endpoints
         kept = present.monitoring_files if same_members else {}
         return client_files(self.cluster, client, secrets, endpoints, kept)
+
+    @property
+    def _listed_endpoints(self) -> list[str]:
+        return [
+            self.cluster.client_url(node) for node in self.cluster.nodes if node.address or node.advertise
+        ]
 
     def account(self, client: ClientSpec) -> Account | None:
         """Return a client's user and role; None for one that reads no keys, such as Prometheus."""

@@ -75,15 +75,29 @@ def test_no_other_task_applies_an_edit(site, line):
     assert all(client.files("current") for client in site.terminal.world.clients.values())
 
 
-def test_cron_keeps_the_targets_of_prometheus(site):
+def test_cron_keeps_the_key_type_the_endpoints_and_the_targets_of_prometheus(site):
     site.terminal.edit("clients:\n", "clients:\n  scraper: {kind: prometheus, hosts: [app2]}\n")
     site.terminal.must("deploy")
     before = as_deployed(site)
-    site.terminal.edit("nodes:", "ports: {metrics: 9379}\nnodes:")
+    site.terminal.edit("nodes:", "pki: {key: ecdsa-p384}\nports: {client: 2479, metrics: 9379}\nnodes:")
     site.wait(days=300)
     site.cron()
     assert as_deployed(site) == before
     assert is_renewed(site, "app2")
+    assert certificate(site, "app2").public_key().curve.name == "secp256r1"
+
+
+def test_only_deploy_replaces_a_lost_key_because_nothing_else_shows_its_group(site):
+    site.terminal.edit("hosts: [db1]", "hosts: [db1], group: postgres")
+    site.terminal.must("deploy")
+    host = site.terminal.world.clients["db1"]
+    del host.files("current")["client.key"]
+    site.terminal.must("rotate-certs --force")
+    assert "client.key" not in host.files("current")
+    assert "`deploy" in site.cron().out
+
+    site.terminal.must("deploy")
+    assert host.files("current")["client.key"].group == "postgres"
 
 
 def test_another_reload_holds_only_its_client_back_and_is_named_once_that_is_due(site):
