@@ -61,11 +61,21 @@ def renew_leaves(
     return replace(renewed, replaced_leaves=(*generation.replaced_leaves, *replaced))
 
 
-def without_other_nodes(generation: Generation, cluster: ClusterSpec) -> Generation:
-    """Drop the leaves of nodes that have left the inventory, if the generation is to be saved anyway."""
+def without_other_nodes(generation: Generation, cluster: ClusterSpec, now: datetime) -> Generation:
+    """Drop the leaves of nodes that have left the inventory, if the generation is to be saved anyway.
+
+    Leaves that still work stay until a removal has visited their host. By them `status` knows that it has our keys.
+    """
     if not generation.unsaved_changes:
         return generation
-    return generation.without(generation.nodes - {node.name for node in cluster.nodes})
+    others = generation.nodes - {node.name for node in cluster.nodes}
+    working = {
+        node
+        for (node, kind), leaf in generation.leaves.items()
+        if node in others and generation.formed and now < leaf.not_after
+        if leaf.trusted_by(generation.authorities.signer(kind).certificate)
+    }
+    return generation.without(others - working)
 
 
 def _issue_due_leaves(generation: Generation, cluster: ClusterSpec, now: datetime, due: Due) -> Generation:

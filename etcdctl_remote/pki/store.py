@@ -89,10 +89,10 @@ class Store:
     ) -> Generation:
         """Work out the next generation for a plan that compares the inventory with the members, and writes their units.
 
-        It has the leaves of `prepare_leaves` for only the inventory's nodes, and the secrets that `auth` needs.
+        It has the leaves of `prepare_leaves`, except those that no host can use any more, and the secrets that `auth` needs.
         """
         renewed = self.prepare_leaves(cluster, now, due, replacing=replacing, moving=moving)
-        prepared = without_other_nodes(renewed, cluster)
+        prepared = without_other_nodes(renewed, cluster, now)
         return prepared.with_auth_secrets(*shared_secrets.needed_names(cluster, prepared.leaves))
 
     def prepare_leaves(

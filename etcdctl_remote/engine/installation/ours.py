@@ -117,7 +117,7 @@ class OurInstallation(Installation):
 
     def with_certificates(self) -> Self:
         certs = self.session.certs
-        left_out = {node.name for node in self.cluster.retired_nodes} - set(self.cluster.leaving)
+        left_out = self.desired.generation.nodes - {node.name for node in self.cluster.nodes}
         generation = certs.issue(certs.without_nodes(self.desired.generation, left_out, is_cleaned=False))
         return replace(self, prepared=replace(self.desired, generation=generation))
 

@@ -75,7 +75,9 @@ def delete_client(terminal):
     terminal.edit("  billing: {hosts: [app1]}\n", "")
 
 
-@pytest.mark.parametrize("edit", [delete_n3, move_n3, upgrade, turn_auth_on, delete_client])
+@pytest.mark.parametrize(
+    "edit", [add_two, add_absent, replace_n3, delete_n3, move_n3, upgrade, turn_auth_on, delete_client]
+)
 def test_an_undeployed_edit_causes_no_mail_and_hides_no_dead_member(site, edit):
     edit(site.terminal)
     assert mail(site) == []
@@ -83,7 +85,7 @@ def test_an_undeployed_edit_causes_no_mail_and_hides_no_dead_member(site, edit):
     assert mail(site)
 
 
-@pytest.mark.parametrize("edit", [add_two, upgrade, add_client])
+@pytest.mark.parametrize("edit", [add_two, replace_n3, upgrade, add_client])
 def test_an_old_inventory_gets_no_mail_and_no_advice_that_would_undo_the_change(site, edit):
     terminal = site.terminal
     old = inventory_of(terminal)
@@ -109,6 +111,19 @@ def test_a_node_that_was_ejected_by_hand_is_a_fault(site):
 def hold_lock(site, task, since):
     holder = {"who": "ci@runner", "task": task, "since": since.isoformat(timespec="seconds"), "run": ""}
     site.terminal.world.lock_holder = json.dumps(holder)
+
+
+def test_no_moment_of_a_running_deploy_is_a_finding(site):
+    terminal = site.terminal
+    replace_n3(terminal)
+    moments = [moment for moment in terminal.kill_points("deploy") if moment.title.startswith("after")]
+    for moment in moments[::2]:
+        terminal.return_to(moment)
+        hold_lock(site, "deploy", site.now)
+        assert mail(site) == [], moment.title
+        answer = terminal.must("status -o json")
+        assert "has not finished" not in answer.out + answer.err, moment.title
+        assert not [line for line in commands_in(answer.json()["advice"]) if "-node" in line], moment.title
 
 
 def test_a_lock_hides_no_dead_host_and_no_fault_for_long(site):

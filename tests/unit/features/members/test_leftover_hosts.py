@@ -55,9 +55,11 @@ def test_the_keys_are_named_until_the_host_is_clean_whatever_runs_meanwhile(term
     if is_new_checkout:
         check_out(terminal, keep_store=True)
     (member,) = (entry.id for entry in terminal.world.roster.values() if entry.learner)
-    for command in (f"remove-node --name {member:x}", "deploy"):
+    for command in (f"remove-node --name {member:x}", "deploy", "rotate-certs --force"):
         terminal.must(command)
         assert "token.key" in advice(terminal), command
+    terminal.edit("nodes:\n", "pki: {names: [etcd.internal]}\nnodes:\n")
+    terminal.must("deploy")
     assert_the_mark_cleans_n4(terminal)
 
 
