@@ -40,6 +40,9 @@ def give_up(backups: KeyBackups, copies: Collection[DataCopy], part: Wanted) -> 
         hint += f", and {unread} could not be read"
     if not copies:
         hint = "there is no backup to search"
+    if backups.unlisted:
+        reasons = "; ".join(f"{place}: {why}" for place, why in backups.unlisted.items())
+        return f"{hint}, but others may have the keys: {reasons}"
     if isinstance(part, Selection):
         spelling = "check the spelling"
     elif untrusted.key(part.name) in backups.namespaces:

@@ -53,14 +53,14 @@ class SourceSearch:
         return fetch_history(backups.member, backups.state, backups.folder, wanted, backups.has_one_between)
 
     def find_all(self) -> list[Found]:
-        """Find the deletions of each part. A part may be without one only if the cluster has such keys."""
+        """Find the deletions of each part. A part may be without one only if it seems intact."""
         by_part = {part: self._find(part) for part in parts_of(self.backups.request.wanted)}
         found = list(filter(None, by_part.values()))
         not_found = [part for part, deletions in by_part.items() if deletions is None]
         self._refuse_other_history(not_found, found)
-        absent = [part for part in not_found if not self._exists(part)]
-        if absent or not found:
-            raise self._nothing_found(absent or not_found, found, exists=not absent)
+        unexplained = [part for part in not_found if not self._seems_intact(part)]
+        if unexplained or not found:
+            raise self._nothing_found(unexplained or not_found, found, intact=not unexplained)
         return found
 
     def _find(self, part: Wanted) -> Found | None:
@@ -126,10 +126,12 @@ class SourceSearch:
         chosen = [*copies[:1], *sorted(fall, key=fall.__getitem__, reverse=True)][:count]
         return [copy for copy in copies if copy in chosen]
 
-    def _exists(self, part: Wanted) -> bool:
+    def _seems_intact(self, part: Wanted) -> bool:
+        """Whether the cluster has such keys, and no unread backup may show a deletion that is compacted."""
         present = read_former(replace(self.backups.request, wanted=part), self.backups.member)
         self.backups.namespaces |= namespace_names(present)
-        return has_any(present, part)
+        may_be_hidden = self.history.start > 1 and (self.backups.unreadable or self.backups.unlisted)
+        return has_any(present, part) and not may_be_hidden
 
     def _refuse_other_history(self, parts: Sequence[Wanted], found: Sequence[Found]) -> None:
         """Leave it to the operator whether keys that only another history has are wanted in this one."""
@@ -146,12 +148,12 @@ class SourceSearch:
                     yield f"{describe_wanted(part)} in {copy.name}", command
                     break
 
-    def _nothing_found(self, parts: Sequence[Wanted], found: Sequence[Found], *, exists: bool) -> Problem:
+    def _nothing_found(self, parts: Sequence[Wanted], found: Sequence[Found], *, intact: bool) -> Problem:
         message = (
             f"found no deletion of {describe_wanted(joined(parts))} to undo in the cluster's history, which begins at "
             f"revision {self.history.start}, or in a backup"
         )
-        if exists:
+        if intact:
             hint = (
                 "the cluster has such keys. If others are missing, they may be newer than all backups. For older "
                 "values, give `--from` or `--revision`"

@@ -59,6 +59,16 @@ def test_a_location_that_is_not_mounted_matters_only_if_the_keys_come_from_a_bac
     assert refusal(site, CHOOSE)["error_code"] == "unread-backups"
 
 
+def test_a_prefix_is_not_taken_for_intact_while_a_location_is_missing(site, tmp_path):
+    site.put("/other", "new")
+    site.world.etcd.compact()
+    site.delete(["/other"])
+    shutil.rmtree(tmp_path / "nas/etcd")
+    report = refusal(site, f"{CHOOSE} --key /other")
+    assert report["error_code"] == "keys-not-found"
+    assert "may not be mounted" in report["hint"]
+
+
 def test_overwrite_needs_a_source_so_that_a_deleted_token_stays_deleted(site):
     site.put("/app/token", "secret")
     site.delete(["/app/token"])
