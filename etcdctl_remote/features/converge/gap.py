@@ -29,6 +29,8 @@ class Gap:
     """The clients with `remove: true` that still have their files, or a certificate to revoke."""
     exposed: tuple[str, ...] = ()
     """The clients that need new secrets, or have yet to load them, because a host was deleted."""
+    uncertified: tuple[str, ...] = ()
+    """The members whose certificates the store lacks. An ordinary deploy issues them too, so they alone are no gap."""
 
     @property
     def leaving(self) -> tuple[str, ...]:
@@ -46,10 +48,14 @@ def find_gap(session: Session, desired: DesiredState, state: ClusterState) -> Ga
     leaving = cluster.leaving
     # Another task's unfinished change explains why these are no members. To add them could undo it.
     half_way = pending_change.advice(cluster, state)
+    missing = missing_nodes(desired, state)
+    stored = session.certs.readable()
+    members = (node.name for node in cluster.nodes if node.name not in missing)
     return Gap(
         dead=tuple(name for name in leaving if name not in state.serving),
-        joining=tuple(name for name in missing_nodes(desired, state) if name not in half_way),
+        joining=tuple(name for name in missing if name not in half_way),
         alive=tuple(name for name in leaving if name in state.serving),
+        uncertified=tuple(name for name in members if stored and name not in stored.nodes),
         old_version=_old_version(session, state),
         clients=_leaving_clients(session, desired, state),
         exposed=_exposed_clients(session),

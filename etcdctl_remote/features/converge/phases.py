@@ -36,6 +36,8 @@ from .gap import Gap
 def in_order(gap: Gap, inventory: ClusterSpec, due: Due) -> Iterator[DeployPhase]:
     """The cluster keeps as many working members as it can, and has them all before the first one restarts."""
     request = upgrade.UpgradeRequest(inventory.version, edits_inventory=False)
+    if gap.uncertified:
+        yield IssueMissing(gap.uncertified)
     if gap.old_version and (gap.leaving or gap.joining):
         yield TryVersion(request)  # a version that does not start must not leave the members half changed
     yield from map(Leave, gap.dead)  # etcd adds no member while too many are down
@@ -75,6 +77,22 @@ class DeployPhase(Protocol):
     def forecast(self, outlook: Outlook) -> Plan: ...
 
     def run(self, session: Session, consent: Consent) -> Plan: ...
+
+
+@dataclass(frozen=True)
+class IssueMissing:
+    """Give members certificates in the store, which every other phase needs. `Deploy` installs them."""
+
+    names: tuple[str, ...]
+
+    def forecast(self, outlook: Outlook) -> Plan:
+        return Plan("").with_notes(
+            f"{name} gets new certificates: the store lacks its own" for name in self.names
+        )
+
+    def run(self, session: Session, consent: Consent) -> Plan:
+        session.certs.issue(session.certs.prepare_leaves(Due(only=self.names)))
+        return Plan("")
 
 
 @dataclass

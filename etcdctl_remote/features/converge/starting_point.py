@@ -30,7 +30,7 @@ def first_outlook(session: Session, consent: Consent, gap: Gap) -> Outlook:
     if not consent.only_differences:
         _refuse_unusable_store(session, generation, gap)
     cluster = at_release(session.cluster, gap.old_version) if gap.old_version else session.cluster
-    desired = DesiredState(cluster, session.certs.prepare_leaves(Due(only=gap.joining)))
+    desired = DesiredState(cluster, session.certs.prepare_leaves(Due(only=(*gap.joining, *gap.uncertified))))
     state = apply.observe(session, desired, links=True, leaving=cluster.leaving)
     if cluster.auth:
         members = foresight.without(state, gap.joining, members=())
@@ -46,7 +46,7 @@ def first_outlook(session: Session, consent: Consent, gap: Gap) -> Outlook:
 def _refuse_unusable_store(session: Session, generation: Generation, gap: Gap) -> None:
     """A join and a revocation need the CA's key. They and a removal also change the store."""
     store = session.certs.store()
-    signs = bool(gap.joining or gap.clients or gap.exposed)
+    signs = bool(gap.joining or gap.uncertified or gap.clients or gap.exposed)
     obstacle = why_cannot_save(store) if signs or gap.leaving else ""
     if obstacle := obstacle or (why_locked(store, generation) if signs else ""):
         message = f"this plan changes the certificates, but {obstacle}"
