@@ -193,14 +193,14 @@ def _refuse_undeployed(cluster: ClusterSpec, member_hosts: Mapping[str, HostStat
 def _installed_schedule(observed: ScheduleState, member_hosts: Mapping[str, HostState]) -> Schedule:
     """Return the schedule that most nodes have, or the default, with the nodes that can take turns.
 
-    A node that was unreachable for a while may have an old schedule. A node that is unreachable now keeps its turns if it
-    had a schedule and is still a member; without a schedule it would miss them.
+    A node that was unreachable for a while may have an old schedule. A node that is unreachable now, or that the inventory
+    lacks, keeps its turns if it had a schedule and is still a member; without a schedule it would miss them.
     """
     installed = most_common_schedule(observed.reports)
-    unreachable = observed.state.unreachable.keys() & set(installed.nodes if installed else ())
-    if observed.state.voters:
-        unreachable &= {member.name for member in observed.state.voters}
-    names = tuple(sorted({*member_hosts, *unreachable}))
+    state = observed.state
+    members = {member.name for member in state.voters} or state.unreachable.keys()
+    unseen = members & (set(installed.nodes if installed else ()) - state.hosts.keys())
+    names = tuple(sorted({*member_hosts, *unseen}))
     return replace(installed, nodes=names) if installed else Schedule(names)
 
 

@@ -10,7 +10,10 @@ from ...desired.inventory.model import ClusterSpec, ScheduleSpec
 from ...engine.confirmation import confirm_and_execute
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
+from ...errors import Refused
+from ...observed.state import ClusterState
 from ...plan.step import Note, Plan
+from ...values.codes import Coded
 from . import schedule
 
 
@@ -22,6 +25,7 @@ def set_schedule(session: Session, consent: Consent, request: schedule.Wanted) -
     if edits_inventory:
         editing.refuse_uneditable(editing.set_schedule, cluster.source, wanted)
     observed = schedule.observe(session)
+    _refuse_unlisted_members(session, observed.state)
     plan = schedule.plan(cluster, observed, wanted)
     if edits_inventory:
         plan = plan.with_notes(
@@ -36,6 +40,14 @@ def set_schedule(session: Session, consent: Consent, request: schedule.Wanted) -
     if plan and wanted:
         schedule.refuse_unfinished(schedule.plan(cluster, schedule.observe(session), wanted))
     return plan
+
+
+def _refuse_unlisted_members(session: Session, state: ClusterState) -> None:
+    """A deployed member that the inventory lacks would keep its timer as it is, and lose its turns on the others."""
+    members = session.records.listed_nodes & {member.name for member in state.members}
+    if unlisted := sorted(members - {node.name for node in session.cluster.nodes}):
+        message = f"the inventory lacks {', '.join(unlisted)}, which the cluster has as a member"
+        raise Refused.unchanged(Coded("inventory-outdated", message), "put it in, or get the newer inventory")
 
 
 def _over_inventory(cluster: ClusterSpec, request: ScheduleSpec) -> ScheduleSpec:

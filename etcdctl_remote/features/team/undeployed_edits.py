@@ -13,7 +13,7 @@ from ...values.dangers import Circumstance, Danger
 from ...values.quantities import join_words
 from .inventory_check import as_recorded
 
-_IN_A_MEMBER = ("settings.", "service.", "ports.", "listen.", "pki.names", "pki.key", "auth")
+_IN_A_MEMBER = ("settings.", "service.", "ports.", "listen.", "pki.names", "pki.key", "auth", "user")
 """The keys that reach a member's unit or certificates. Other checks refuse an edit of the rest."""
 
 
@@ -52,6 +52,11 @@ def _edited_keys(session: Session) -> set[str]:
 
 
 def _edited_paths(session: Session) -> set[str]:
-    """The record has no paths, but the units show them."""
-    in_use = {config.paths.bin for config in session.observer.last_seen.installed.values()}
-    return {"paths.bin"} if in_use and session.cluster.paths.bin not in in_use else set()
+    """The record has no paths, but the units show them. Those of the data are left out: `replace-node` moves it."""
+    in_use = [config.paths for config in session.observer.last_seen.installed.values()]
+    wished = session.cluster.paths
+    is_deployed = {
+        "paths.bin": any(paths.bin == wished.bin for paths in in_use),
+        "paths.config": any(paths.config == wished.config for paths in in_use),
+    }
+    return {key for key in is_deployed if in_use and not is_deployed[key]}
