@@ -5,6 +5,7 @@ import json
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import cache
+from urllib.parse import urlsplit
 
 from cryptography import x509
 
@@ -34,6 +35,7 @@ SCRIPTS_WITHOUT_OUTPUT = (
     "observe/connections",
     "backups/list_aside",
     "deploy/moved",
+    "members/observe/source_addresses",
     "backups/sizes",
 )
 
@@ -83,6 +85,11 @@ class SiteWorld(ClusterWorld):
         machine = self.machines.get(name)
         if machine and machine.unit and machine.releases and machine.log is not None:
             self.start(name)
+
+    def fire_timers(self) -> None:
+        self.manifests |= {
+            machine.name: _manifest(machine) for machine in self.members() if has_timer(machine)
+        }
 
     def host(self, name: str) -> SiteHost:
         return SiteHost(name, self)
@@ -139,6 +146,7 @@ class SiteHost(NamedHost):
         answers = {
             "observe/owner": self._owner,
             "observe/certificates": self._certificates,
+            "observe/addresses": self._address,
             "record/read": self._read_record,
             "team/write": lambda *arguments: self._write_record(stdin, *arguments),
             "clients/observe": self._client_files,
@@ -175,6 +183,9 @@ class SiteHost(NamedHost):
             return ""
         marker = self._text(IDENTITY) if MARKER in self.machine.paths else ""
         return _sections(marker=marker, installed=f"token={self.machine.flag('initial-cluster-token')}")
+
+    def _address(self, interface) -> str:
+        return f"2: {interface} inet {urlsplit(self.machine.peer).hostname}/24 scope global {interface}"
 
     def _certificates(self, *layout) -> str:
         current = f"{PKI}/current/"

@@ -26,9 +26,10 @@ from tests.simulation.fake_hosts import LocalHost, fake_session
 NODES = {f"n{number}": f"192.0.2.{number}" for number in (1, 2, 3)}
 RENEW = TaskPolicy("rotate-certs", writes_units=False)
 DEPLOY_AS_RELEASED = """
-import json, pathlib, sys
-from tests.unit.operations.team.team import OperatorFolder
-OperatorFolder(pathlib.Path(sys.argv[1])).write_inventory(**json.loads(sys.argv[2])).deploy()
+import importlib, json, pathlib, sys
+(helper,) = pathlib.Path().glob("tests/unit/*/team/team.py")
+team = importlib.import_module(".".join(helper.with_suffix("").parts))
+team.OperatorFolder(pathlib.Path(sys.argv[1])).write_inventory(**json.loads(sys.argv[2])).deploy()
 """
 
 

@@ -9,9 +9,11 @@ import pytest
 
 from etcdctl_remote.engine.session.task_policy import rebuild_policy
 from etcdctl_remote.errors import Refused
+from etcdctl_remote.features.backups.deployed_rules import exposures, refuse_outdated_keep
 from etcdctl_remote.features.team.inventory_check import reverted_by_task, unseen_changes, warn_or_refuse
 from etcdctl_remote.observed.host.change_record import MAX_EARLIER
 from tests import released
+from tests.simulation.two_folders import ANN
 from tests.unit.features.team.team import DEPLOY, NODES, RENEW, OperatorFolder, deploy_as_released
 
 N4 = {"address": "192.0.2.4", "names": ["four.example"]}
@@ -160,3 +162,18 @@ def test_a_record_of_a_released_version_still_protects(job, tmp_path):
     deploy(job, last | {"settings": {"snapshot-count": 3, "max-wals": 7}})
     assert warnings(job, last) == {"settings.snapshot-count": "note"}
     assert warnings(job, last | {"settings": {"snapshot-count": 4, "max-wals": 7}}) == {}
+
+
+@pytest.mark.slow
+def test_a_record_of_0_8_0_protects_the_backups_from_the_next_deploy_on(job, tmp_path):
+    deploy_as_released(released.unpack_sources("0.8.0", tmp_path / "source"), job)
+    cron = job.copy("cron")
+    before = cron.session()
+    assert "backup.keep" not in before.records.last.inventory
+    refuse_outdated_keep(before.cluster, before.records.last)
+
+    deploy(job, {"backup": {"keep": {"last": 100}, "encrypt": [ANN]}})
+    after = cron.session()
+    assert [danger.code for danger in exposures(after)] == ["exposes-backup"]
+    with pytest.raises(Refused, match="last=100"):
+        refuse_outdated_keep(after.cluster, after.records.last)

@@ -9,12 +9,11 @@ which turn auth on and give the clients access again.
 moment, is the saved state of a run that was killed there; `terminal.return_to` loads it.
 """
 
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 
 import pytest
 
 from etcdctl_remote.console.terminal.ask import TerminalAsker
-from etcdctl_remote.desired.host.identity import cluster_id, member_id
 from etcdctl_remote.features.backups.fetch import FetchedBackup
 from etcdctl_remote.features.clients.deliver import GRANT, UNREAD_USERS
 from etcdctl_remote.features.recovery import other_members
@@ -24,7 +23,6 @@ from etcdctl_remote.tasks import recovery
 from tests import exit_codes
 from tests.simulation.absences import assert_ends_well_without
 from tests.simulation.accounts import accounts_in
-from tests.simulation.addresses import AddressWorld
 from tests.simulation.endings import (
     UNDO,
     Rebuild,
@@ -32,58 +30,8 @@ from tests.simulation.endings import (
     deployed_site,
     take_simulated_backups,
 )
-from tests.simulation.membership import CHANGES, MemberEntry, MembershipWorld
-from tests.simulation.site import SiteWorld
+from tests.simulation.rebuild_world import RebuildWorld
 from tests.unit.features.backups.stored.manifests import manifest
-
-
-@dataclass
-class RebuildWorld(SiteWorld, MembershipWorld, AddressWorld):
-    """A simulated cluster with clients, whose data, addresses and members can change. A *token* names one cluster's data."""
-
-    served_as: dict[str, int] = field(default_factory=dict)
-    """The ID of each cluster that has served, by its token. New addresses do not change it."""
-
-    def cluster_id(self, token):
-        derived = cluster_id([member_id([machine.peer], token) for machine in self.machines.values()])
-        return self.served_as.get(token, derived)
-
-    def settle(self):
-        """Elect a leader as usual, and remember the ID under which its cluster serves."""
-        super().settle()
-        if leader := self.machines.get(self.leader):
-            token = leader.token or leader.flag("initial-cluster-token")
-            self.served_as[token] = self.cluster_id(token)
-
-    def list_founders(self):
-        """Fill `roster`, the member list, from the cluster that serves. It stays empty until a step changes members."""
-        token = self.machines[self.leader].token
-        for name, machine in self.machines.items():
-            founder_id = member_id([machine.peer], token or machine.flag("initial-cluster-token"))
-            self.roster[founder_id] = MemberEntry(founder_id, name, machine.peer)
-            self.ids_that_had_data.add(founder_id)
-            if machine.token == token:
-                self.member_id_on[name] = founder_id
-        self.cluster = cluster_id(list(self.roster))
-
-    def _do(self, step):
-        if isinstance(step, CHANGES) and not self.roster:  # `CHANGES`: the steps that change members
-            self.list_founders()
-        super()._do(step)
-
-    def _begin(self, machine):
-        """Let an empty member join. It gets the leader's data, and so its token."""
-        super()._begin(machine)
-        machine.token = self.machines[self.leader].token
-
-    def logs(self, state):
-        """Return the members' raft logs, each with the ID of the cluster that its data belongs to."""
-        logs = {}
-        for name, log in super().logs(state).items():
-            token, _ = self.data_at(name, state.hosts[name].installed.data)
-            token = token or self.machines[name].flag("initial-cluster-token")
-            logs[name] = replace(log, tail=replace(log.tail, cluster=self.cluster_id(token)))
-        return logs
 
 
 @pytest.fixture
