@@ -1,10 +1,12 @@
 """`maintain` mails about the cluster's faults, and not about its own inventory or a colleague's running change."""
 
 import json
+from dataclasses import replace
 from datetime import timedelta
 
 import pytest
 
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.features.releases import first_backup
 from tests.simulation.endings import INVENTORY, commands_in, node_line
 from tests.simulation.passing_time import blank_calendar
@@ -139,3 +141,17 @@ def test_a_lock_hides_no_dead_host_and_no_fault_for_long(site):
     assert mail(site) == ["unreachable"]
     hold_lock(site, "reboot", site.now)
     assert mail(site) == []
+
+
+def test_a_failed_reboot_with_a_command_causes_no_mail_and_start_gives_it_up(site):
+    """The simulator cannot reboot, so the record of a killed `restart` is made that of a `reboot --run`."""
+    terminal = site.terminal
+    terminal.return_to(next(each for each in terminal.kill_points("restart") if "before" in each.title))
+    for machine in terminal.world.machines.values():
+        file = machine.paths[Layout.LAST_CHANGE]
+        text = file.text.replace('"flags": [], "task": "restart"', '"flags": [["run", ""]], "task": "reboot"')
+        machine.paths[Layout.LAST_CHANGE] = replace(file, text=text)
+    assert advice(terminal) == ({"change-unfinished"}, ["reboot", "start"])
+    assert mail(site) == []
+    terminal.must("start")
+    assert advice(terminal) == (set(), [])
