@@ -94,7 +94,8 @@ def test_advice_replaces_a_lost_host_with_the_new_node(lab: Lab, release: Releas
     # The inventory has the new node, but no longer the lost one.
     drive.list_only_nodes(lab, "n1", "n2", "n4")
     assert advice in drive.document(lab, "status")["advice"][0]
-    assert follow_advice.follow(lab) == [advice.strip("`")]
+    drive.must(lab, *advice.strip("`").split(), "-y", "--confirm", lab.name)
+    assert drive.document(lab, "status")["advice_codes"] == ["keys-still-work"]  # those on n3
     assert_data_kept(lab.node("n1"), lab.node("n2"), lab.node("n4"))
 
 
