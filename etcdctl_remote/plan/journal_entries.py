@@ -128,6 +128,10 @@ def entries_of(inventory: Path, event: str) -> Iterator[Entry]:
         yield from (entry for entry in entries(lines) if entry["event"] == event)
 
 
+def own_runs(inventory: Path) -> set[str]:
+    return {start["run"] for start in entries_of(inventory, "start")}
+
+
 def known_runs(inventory: Path) -> set[str]:
     """Return the IDs of a folder's own runs, and of other folders' runs whose values its inventory has had."""
     runs = set[str]()

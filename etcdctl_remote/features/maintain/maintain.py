@@ -34,7 +34,7 @@ from ...values.codes import Coded
 from ...values.dangers import Danger
 from ...values.finding import Finding
 from ..backups import list as backups
-from ..backups.deployed_rules import CATCH_UP, exposures, record_in_backups, refuse_outdated_keep
+from ..backups.deployed_rules import CATCH_UP, record_in_backups, refuse_outdated_keep, unattended_exposures
 from ..backups.known import has_stored_before
 from ..backups.list import Listings, StoreListing
 from ..backups.locations.open import Ask, open_backup_stores
@@ -120,10 +120,10 @@ def maintain(cluster: ClusterSpec, run: Procedures, metrics_file: Path | None, *
     report.findings.extend(find_vanished(cluster, listings))
 
     report.backup_due = due.is_backup_due(listings, look.status)
-    if report.backup_due and dry_run:
+    if report.backup_due and look.exposed:
         with report.attempt("the backup"):
             refuse_exposure(look.exposed)
-    elif report.backup_due:
+    elif report.backup_due and not dry_run:
         _back_up(cluster, report, run)
         listings = list_backups()
     if any(place.to_delete for place in listings.places):
@@ -186,7 +186,7 @@ def _look(run: Procedures) -> _Look:
     try:
         with run.connect() as session:
             look.record = session.records.last
-            look.exposed = exposures(session)
+            look.exposed = unattended_exposures(session)
             members = deployed.with_deployed_nodes(session)
             # First, because its metrics also tell of unreachable hosts.
             look.certificates = deployed.without_wished_names(certs(members))

@@ -1,4 +1,4 @@
-"""A folder has an older value of a key, or one that was never deployed. A task refuses, or changes only what it would without that.
+"""A folder has an older value of a key, or one that was never deployed. A task refuses, or does not apply that value.
 
 This takes one key of each section. `maintain/test_every_key.py` takes all keys, for cron's task.
 """
@@ -79,7 +79,7 @@ HARM_IN_A_REBUILD = {
 }
 NOT_RUN = {
     *("deploy", "destroy", "adopt", "attach", "init"),  # these are for the whole inventory
-    *("maintain", "backup.prune"),  # see maintain/test_every_key.py, and test_backup_rules.py
+    *("maintain", "backup.prune"),  # see maintain/test_every_key.py, and test_wishes.py
     *("defrag", "compact", "alarms.resolve", "reboot", "promote"),  # the simulator lacks their steps
     *("backup.verify", "salvage", "certs.backup", "certs.restore", "monitoring"),  # they change no host
 }

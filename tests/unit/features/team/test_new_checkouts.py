@@ -166,14 +166,22 @@ def test_a_record_of_a_released_version_still_protects(job, tmp_path):
 
 @pytest.mark.slow
 def test_a_record_of_0_8_0_protects_the_backups_from_the_next_deploy_on(job, tmp_path):
-    deploy_as_released(released.unpack_sources("0.8.0", tmp_path / "source"), job)
+    source = released.unpack_sources("0.8.0", tmp_path / "source")
+    deploy_as_released(source, job)
     cron = job.copy("cron")
     before = cron.session()
     assert "backup.keep" not in before.records.last.inventory
     refuse_outdated_keep(before.cluster, before.records.last)
 
-    deploy(job, {"backup": {"keep": {"last": 100}, "encrypt": [ANN]}})
+    rules = {"backup": {"keep": {"last": 100}, "encrypt": [ANN]}}
+    deploy(job, rules)
     after = cron.session()
     assert [danger.code for danger in exposures(after)] == ["exposes-backup"]
     with pytest.raises(Refused, match="last=100"):
         refuse_outdated_keep(after.cluster, after.records.last)
+
+    deploy_as_released(source, job, **rules)  # it takes the keys that it does not know for removed
+    erased = cron.write_inventory(**rules).session()
+    assert erased.records.last.inventory["backup.keep"].value == ""
+    assert exposures(erased) == []
+    refuse_outdated_keep(erased.cluster, erased.records.last)

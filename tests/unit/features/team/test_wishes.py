@@ -111,6 +111,19 @@ def test_a_folder_that_is_behind_on_keep_prunes_nothing_even_if_no_host_answers(
     assert len(site.backups()) == 2
 
 
+def test_cron_applies_no_newer_rule_for_backups_although_it_has_had_the_deployed_one(site):
+    site.deploy(KEEP_ALL)
+    site.write("cron", KEEP_ALL)
+    site.wait(days=300)
+    assert site.findings() == []  # a renewal, whose journal notes the runs that the inventory includes
+    before = site.backups()
+    site.write("cron", PLAIN)
+    site.wait(hours=7)
+    assert site.findings() == ["inventory-outdated"] * 2
+    assert site.backups() == before
+    assert site.script("backup").code == 0
+
+
 def test_a_ci_job_deploys_each_rule_for_backups_although_no_host_changes(site):
     for edit, kept in ((KEEP_ALL, 2), ({}, 1)):
         (site.root / "lead/inventory.journal.jsonl").unlink()
