@@ -3,7 +3,7 @@
 Only `deploy` and the rebuilds set them. Other tasks follow them in place of an inventory that may be older or newer.
 """
 
-from .model import ClientSpec
+from collections.abc import Iterable
 
 SECTION = "delivery"
 HOSTS = "hosts"
@@ -23,8 +23,8 @@ def split(recorded_key: str) -> tuple[str, str]:
     return (client, field) if section == SECTION else ("", "")
 
 
-def hosts_value(client: ClientSpec) -> str:
-    return " ".join(sorted(host.name for host in client.hosts)) or NO_HOSTS
+def hosts_value(names: Iterable[str]) -> str:
+    return " ".join(sorted(names)) or NO_HOSTS
 
 
 def host_names(value: str) -> set[str]:

@@ -121,7 +121,7 @@ def _access(client: ClientSpec) -> str:
 
 def _delivery(client: ClientSpec) -> dict[str, str]:
     values = {
-        delivery_keys.HOSTS: delivery_keys.hosts_value(client),
+        delivery_keys.HOSTS: delivery_keys.hosts_value(host.name for host in client.hosts),
         delivery_keys.TO: client.to if client.hosts else "",
         delivery_keys.COMMANDS: _hashes(repr((client.reload, client.ready))),
     }

@@ -104,7 +104,7 @@ def about_deleted_hosts(desired: DesiredClients) -> Plan:
     for name, hosts in desired.deleted_hosts.items():
         deleted = ", ".join(hosts)
         plan = plan.with_notes(
-            [Note.loss(f"the files of {name} stay on {deleted}, but give no access any more")]
+            [Note.loss(f"the files of {name} stay on {deleted}, and the secrets in them are replaced")]
         )
         client = served.get(name)
         if client is None or not client.hosts:

@@ -220,7 +220,8 @@ class ReplaceSecrets:
         revoked = foresee_exposed(outlook.session, outlook.desired, outlook.state, complete)
         if revoked.targets:
             outlook.generation = revoked.as_planned(outlook.desired).generation
-        return revoked.shown_in(plan)
+        stays_valid = bool(revoked.notes)  # as under an external CA
+        return revoked.shown_in(replace(plan, incomplete=plan.incomplete or stays_valid))
 
     def run(self, session: Session, consent: Consent) -> Plan:
         return new_secrets.replace_secrets(session, consent, self.names)

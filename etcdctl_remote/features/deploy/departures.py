@@ -119,7 +119,8 @@ def _departures(
     retired = {client.name for client in desired.cluster.retired_clients}
     if desired.cluster.auth and (record := session.records.last):
         removed = {key for key, entry in record.inventory.items() if not entry.value}
-        retired.update(entry.name for entry in departed if f"clients.{entry.name}" in removed)
+        had_user = (entry for entry in departed if entry.kind != "prometheus")
+        retired.update(entry.name for entry in had_user if f"clients.{entry.name}" in removed)
     return Departures(before, targets, retired=retired, staying={entry.name for entry in exposed})
 
 

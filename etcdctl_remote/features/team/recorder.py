@@ -226,7 +226,7 @@ class Recorder:
         entries = dict(self._record.inventory)
         keys = {*entries, *self._summary, *self._addresses_in_units()}
         for key in keys - self._not_reached(keys):
-            value = self._summary.get(key, "")
+            value = self._value_of(key)
             applies = inventory_check.applies(self._policy, key)
             if key in self._unseen_keys and not (applies and self._started):
                 continue
@@ -256,16 +256,23 @@ class Recorder:
             waiting |= {key for key in keys if key.startswith(("version", "settings."))}
         if self._policy.changes_members or not self._started:
             waiting |= self._stray_edits
-        return waiting | set(filter(self._forgets_client_host, keys))
+        return waiting
 
-    def _forgets_client_host(self, key: str) -> bool:
-        """Whether to record this key would drop a host of a client whose secrets have yet to be replaced."""
+    def _value_of(self, key: str) -> str:
+        """Return the inventory's value. A client's deleted host stays beside the others until its secrets are replaced."""
+        value = self._summary.get(key, "")
         client, field = delivery_keys.split(key)
         entry = self._entries_at_start.get(key)
-        if not (field == delivery_keys.HOSTS and entry and key in self._summary):
-            return False
-        deleted = delivery_keys.host_names(entry.value) - delivery_keys.host_names(self._summary[key])
-        return bool(deleted) and client not in self._session.records.settled_clients
+        if (
+            field == delivery_keys.HOSTS
+            and value
+            and entry
+            and client not in self._session.records.settled_clients
+        ):
+            return delivery_keys.hosts_value(
+                delivery_keys.host_names(entry.value) | delivery_keys.host_names(value)
+            )
+        return value
 
     def _new_entry(self, former: InventoryEntry | None, value: str) -> InventoryEntry:
         number = 1 + max((entry.number for entry in self._entries_at_start.values()), default=0)

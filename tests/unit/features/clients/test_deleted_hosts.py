@@ -8,13 +8,16 @@ from cryptography import x509
 
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.features.clients.steps import Reload
+from etcdctl_remote.features.deploy import departures
 from etcdctl_remote.pki import crl
 from etcdctl_remote.values.secret import Login, Secret
 from tests import exit_codes
 from tests.simulation.accounts import accounts_in
-from tests.simulation.endings import deployed_site
+from tests.simulation.endings import deployed_site, take_simulated_backups
 from tests.simulation.machine import PKI
+from tests.simulation.rebuild_world import RebuildWorld
 from tests.simulation.site import ClientHost, SiteWorld
+from tests.simulation.two_folders import two_folders
 from tests.unit.features.converge.commits import check_out, share
 
 pytestmark = pytest.mark.slow
@@ -149,3 +152,19 @@ def test_the_deploy_that_renames_a_client_revokes_its_former_certificate(termina
     assert terminal.run_as_script("deploy --confirm demo --allow locks-out").code == 0
     assert (working_secrets(terminal, "app1"), working_secrets(terminal, "app3")) == (set(), {"certificate"})
     assert "keys-still-work" not in terminal.must("status -o json").json()["advice_codes"]
+
+
+def test_a_host_that_a_restore_has_served_is_no_new_name_of_a_deleted_one(tmp_path, monkeypatch):
+    site = two_folders(RebuildWorld, tmp_path, monkeypatch)
+    take_simulated_backups(site.terminal, tmp_path, monkeypatch)("saved")
+    site.deploy({"clients": {"billing": {"hosts": {"app1": None, "app2": {}}}}}, "restore --from saved")
+    site.as_lead("deploy")
+    assert [working_secrets(site.terminal, host) for host in ("app1", "app2")] == [set(), {"certificate"}]
+
+
+def test_a_deploy_that_cannot_revoke_a_deleted_host_s_certificate_fails(terminal, monkeypatch):
+    monkeypatch.setattr(departures, "_why_not_revocable", lambda *_: "the CA's key is not on this computer")
+    terminal.edit("[db1, db2]", "[db1]")
+    assert terminal.run_as_script("deploy -y").code == exit_codes.FAILED
+    assert working_secrets(terminal, "db2") == {"certificate"}
+    assert "keys-still-work" in terminal.must("status -o json").json()["advice_codes"]
