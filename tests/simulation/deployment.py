@@ -78,6 +78,8 @@ class HashingHost(NamedHost):
             return command_result("")
         if command.script in (scripts.load("releases/read_v2"), scripts.load("preflight/packages")):
             return command_result("")
+        if command.script == scripts.load("backups/list"):
+            return command_result("\n@@end\n")
         if command.script == scripts.load("backups/list_aside"):
             return list_aside(command, self.name, self.kept)
         assert command.script == scripts.load("etcdctl/hash")

@@ -1,7 +1,7 @@
 """List and fetch the backups that a recovery may use: in the inventory's locations, and from the hosts' own timers."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from itertools import islice
 from pathlib import Path
@@ -12,7 +12,6 @@ from ...engine.session.progress import single_stage
 from ...engine.session.session import Session
 from ...errors import Problem
 from ...observed.data.copies import AFTER_LOSS, ENDED, CopyKind, DataCopy
-from ...observed.state import ClusterState
 from .copies import find_latest
 from .fetch import FetchedBackup, Fetcher, usable_stores
 from .locations.open import open_backup_store, open_backup_stores
@@ -23,8 +22,8 @@ from .stored import listing
 from .stored.listing import read_backwards
 from .stored.manifest import SUFFIX, Manifest, NoManifest
 from .stored.marks import BackupMark
-from .stored.on_nodes import read_node_schedule
 from .stored.provenance import read_provenance
+from .timer_backups import TimerBackups, read_timer_backups
 
 RECENT_BACKUPS = 10
 """How many backups of each location are looked at, the newest first."""
@@ -36,19 +35,25 @@ MAX_BASES_TRIED = 3
 class BackupSurvey:
     copies: Sequence[DataCopy]
     unread: Mapping[str, str]
-    """The locations and hosts that gave no list, and why."""
+    """The locations that gave no list and the backups with a damaged manifest, and why."""
     empty: Sequence[str] = ()
     """The locations that have no file at all."""
+    unread_hosts: Mapping[str, str] = field(default_factory=dict)
+    """The hosts that may have a timer's backups but gave no list, and why."""
 
 
-def survey_backups(session: Session, state: ClusterState, recent: int = RECENT_BACKUPS) -> BackupSurvey:
+def survey_backups(session: Session, recent: int = RECENT_BACKUPS) -> BackupSurvey:
     stored = _stored_backups(session, recent)
-    timers = _timer_copies(session, state, recent)
-    return BackupSurvey([*stored.copies, *timers.copies], {**stored.unread, **timers.unread}, stored.empty)
+    timers = read_timer_backups(session)
+    for name, why in timers.unread.items():
+        if name not in timers.down:  # the login has named those
+            session.ui.tell(f"{name} may have newer backups, but they cannot be listed: {why}")
+    copies = [*stored.copies, *_timer_copies(timers, recent)]
+    return replace(stored, copies=copies, unread_hosts=timers.may_have_more)
 
 
-def list_backups(session: Session, state: ClusterState) -> list[DataCopy]:
-    return list(survey_backups(session, state).copies)
+def list_backups(session: Session) -> list[DataCopy]:
+    return list(survey_backups(session).copies)
 
 
 def name_of_latest(cluster: ClusterSpec) -> str:
@@ -113,12 +118,13 @@ def _stored_backups(session: Session, recent: int) -> BackupSurvey:
     provenance = read_provenance(cluster)
     backups: dict[str, Manifest] = {}
     files: set[str] = set()
+    damaged: set[str] = set()
     unread = {}
     empty = []
     for place in cluster.backup.to:
         try:
             store = open_backup_store(place, cluster.source, session.ui.password)
-            for manifest in islice(read_backwards(store, cluster.name, provenance), recent):
+            for manifest in islice(read_backwards(store, cluster.name, provenance, damaged.add), recent):
                 backups.setdefault(manifest.name, manifest)
             sizes = store.sizes()
             files.update(sizes)
@@ -127,6 +133,7 @@ def _stored_backups(session: Session, recent: int) -> BackupSurvey:
         except Problem as problem:
             unread["a location"] = problem.what
             session.ui.tell(f"a location may have newer backups, but cannot be read: {problem.what}")
+    unread |= dict.fromkeys(sorted(damaged - backups.keys()), "its manifest cannot be read")
     not_in_future = (manifest for manifest in backups.values() if not manifest.ahead(datetime.now(UTC)))
     newest_first = sorted(not_in_future, key=lambda manifest: manifest.taken_at, reverse=True)
     copies = _with_marks([copy_of_backup(manifest) for manifest in newest_first], files)
@@ -182,18 +189,11 @@ def _lacks_only_quorum(manifest: Manifest) -> bool:
     return manifest.drilled and not manifest.is_side and bool(agreement and agreement.lacks_only_quorum)
 
 
-def _timer_copies(session: Session, state: ClusterState, recent: int) -> BackupSurvey:
+def _timer_copies(timers: TimerBackups, recent: int) -> list[DataCopy]:
     """List the recent backups that the hosts have taken on their own."""
-    cluster = session.cluster
-    scheduled = session.fleet.among([name for name, host in state.hosts.items() if host.has_backup_timer])
-    reports, problems = scheduled.ask_all(lambda host: read_node_schedule(cluster, host), "list backups")
-    for name, problem in problems.items():
-        session.ui.tell(f"{name} may have newer backups, but they cannot be listed: {problem.what}")
-    copies = [
+    return [
         copy_of_timer(name, manifest)
-        for name, report in reports.items()
+        for name, report in timers.on_nodes.items()
         for manifest in report.backups[-recent:]
-        if manifest.cluster == cluster.name
+        if manifest.cluster == timers.cluster
     ]
-    absent = session.unreachable if scheduled.hosts else {}  # all hosts have the same schedule
-    return BackupSurvey(copies, {name: problem.what for name, problem in {**absent, **problems}.items()})

@@ -91,7 +91,7 @@ class CopySurvey:
 
         A backup of a member that still has the lost writes stays in the old history.
         """
-        backups = list_backups(self.session, self.state)
+        backups = list_backups(self.session)
         latest = name_of_latest(self.session.cluster) if backups else ""
         backups = [replace(copy, is_latest=copy.name == latest) for copy in backups]
         ahead = set(undecided_nodes(self.newer))

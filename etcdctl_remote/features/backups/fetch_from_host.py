@@ -140,7 +140,7 @@ def _replay_folder(
 ) -> FetchedBackup:
     work = folder / "moved"
     findings = examine_files(session, moved.node, (moved.path, moved.wal), work)
-    add_backup_for_log_gap(session, findings, list_backups(session, state), work)
+    add_backup_for_log_gap(session, findings, list_backups(session), work)
     for sentence in describe(findings):
         session.ui.tell(f"{moved}: {sentence}.")
     method = findings.method()

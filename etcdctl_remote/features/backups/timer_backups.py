@@ -1,6 +1,6 @@
 """List the backups that the hosts' timers have taken. They outlast the timer, and `destroy`, so every host is asked."""
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 
@@ -18,6 +18,14 @@ class TimerBackups:
     on_nodes: Mapping[str, OnNode] = field(default_factory=dict)
     unread: Mapping[str, str] = field(default_factory=dict)
     """The nodes that gave no list, and why."""
+    down: Collection[str] = ()
+    """Those of them that could not be reached."""
+
+    @property
+    def may_have_more(self) -> dict[str, str]:
+        """The unread nodes that may have backups. All hosts share one schedule, so the others speak for one that is down."""
+        had_timer = any(report.schedule or report.backups for report in self.on_nodes.values())
+        return {node: why for node, why in self.unread.items() if had_timer or node not in self.down}
 
     @property
     def by_date(self) -> list[tuple[str, Manifest]]:
@@ -41,4 +49,4 @@ def read_timer_backups(session: Session) -> TimerBackups:
     on_nodes, failed = session.fleet.ask_all(partial(read_node_schedule, cluster), "list backups")
     problems = {**session.unreachable, **failed}
     unread = {name: message_without_host(name, problem) for name, problem in problems.items()}
-    return TimerBackups(cluster.name, on_nodes, unread)
+    return TimerBackups(cluster.name, on_nodes, unread, down=tuple(session.unreachable))

@@ -8,7 +8,6 @@ from dataclasses import replace
 
 from ...engine.session.cache import work_folder
 from ...engine.session.session import Session
-from ...errors import Refused
 from ...observed.data.copies import (
     AFTER_LOSS,
     ENDED,
@@ -22,8 +21,6 @@ from ...observed.data.copies import (
 from ...observed.diagnosis.best_copy import command_for, describe, start_is_enough
 from ...observed.state import ClusterState
 from ...plan.step import Note, Plan
-from ...values.codes import Coded
-from ...values.dangers import Circumstance, Danger
 from ...values.quantities import pluralize
 from ..backups.backup_copies import copy_of_backup, list_backups
 from ..backups.copy_survey import CopySurvey
@@ -47,7 +44,7 @@ def better_copies(session: Session, state: ClusterState, backup: FetchedBackup, 
     if choice.ahead:  # some members have writes that the serving ones have lost
         ranking = choice.ranking
     elif state.has_quorum:  # the plan's warning of the loss already covers the members' data
-        ranking = rank(list_backups(session, state))
+        ranking = rank(list_backups(session))
     else:
         with work_folder() as folder:
             ranking = CopySurvey(session, state, read_logs(session, state, tell=False), folder).ranking
@@ -73,15 +70,6 @@ def _is_better(best: DataCopy, chosen: DataCopy) -> bool:
 def salvages_more(copy: DataCopy, other: DataCopy) -> bool:
     """Whether a damaged copy has later writes in its log. Its proven revision is only that of the log's base."""
     return copy.damaged and other.revision is not None and (copy.revision or 0) > other.revision
-
-
-def passing_over(better: DataCopy, chosen: DataCopy) -> Plan:
-    """Return the danger of a rebuild from `chosen`, although another copy has writes that it lacks."""
-    danger = Danger(
-        Circumstance.GIVES_UP_WRITES, f"{describe(better)} has writes that {describe(chosen)} lacks"
-    )
-    objection = Refused.unchanged(Coded(danger.code, danger), command_for(better))
-    return Plan("").with_dangers([danger]).with_objection(objection)
 
 
 def _has_lost_most_keys(newer: DataCopy, older: DataCopy) -> bool:

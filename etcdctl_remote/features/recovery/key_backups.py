@@ -53,16 +53,28 @@ class KeyBackups:
 
     @cached_property
     def _survey(self) -> BackupSurvey:
-        return survey_backups(self.member.session, self.state, sys.maxsize)
+        return survey_backups(self.member.session, sys.maxsize)
 
     @property
     def unlisted(self) -> dict[str, str]:
-        """The places that may have further backups, and why that is unknown. A bare mount point looks empty."""
+        """The locations and hosts that may have further backups, and why that is unknown."""
+        return {**self.unlisted_locations, **self._survey.unread_hosts}
+
+    @property
+    def unlisted_locations(self) -> dict[str, str]:
+        """A bare mount point looks empty, so an empty location counts too."""
         elsewhere = (url for url in self._survey.empty if is_elsewhere(self.member.session.cluster, url))
         return {
             **self._survey.unread,
             **dict.fromkeys(elsewhere, "it is empty, so its disk may not be mounted"),
         }
+
+    @property
+    def unseen(self) -> list[str]:
+        """The unreadable backups, but for those whose revision another backup has shown."""
+        states = {copy.name: (copy.cluster_id, copy.proven_revision) for copy in self.all}
+        seen = {states[name] for name in self.searched}
+        return sorted(name for name in self.unreadable if states[name] not in seen)
 
     @cached_property
     def all(self) -> list[DataCopy]:

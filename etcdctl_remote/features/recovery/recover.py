@@ -29,13 +29,15 @@ from ...engine.rollout.checks.quota import refuse_beyond_quota
 from ...engine.rollout.restore_state import SALVAGED, RestoreNote
 from ...engine.session.consent import Consent
 from ...engine.session.session import ConfirmedSession, Session
-from ...errors import Problem
+from ...errors import Problem, Refused
 from ...observed.data.copies import CopyKind, CopyRanking, DataCopy, members_by_log
-from ...observed.diagnosis.best_copy import cluster_size, start_is_enough
+from ...observed.diagnosis.best_copy import cluster_size, command_for, describe, start_is_enough
 from ...observed.diagnosis.member_lists import nodes_with_wrong_list
 from ...observed.diagnosis.remedies import Remedy, wording_of
 from ...observed.state import ClusterState
 from ...plan.step import Plan
+from ...values.codes import Coded
+from ...values.dangers import Circumstance, Danger
 from ..backups.best_member import agreeing_log, choose_member, newer_backup, newer_backups, refuse_older
 from ..backups.copy_survey import CopySurvey
 from ..backups.damaged_members import SalvageRequest
@@ -47,7 +49,7 @@ from ..backups.surviving_logs import Survivor, read_logs, require_log
 from ..patroni import old_keys
 from ..patroni.rebuild_pause import Pause
 from . import other_members, resume, revisions
-from .better_copies import passing_over, salvages_more
+from .better_copies import salvages_more
 from .from_damaged import recover_salvaged, salvage_for_rebuild
 from .from_survivor import SNAPSHOT, Choice, copy_and_switch, log_notes, loss_note, plan
 from .lost_quorum import refuse_quorum, refuse_startable
@@ -151,7 +153,16 @@ def _compare_copies(
     if not named:
         refuse_older(ranking, member, backup)
     better = backup or (_newer_member(ranking, member) if named and not leads else None)
-    return replace(passing_over(better, member) if better else Plan(""), copies=ranking)
+    return replace(_passing_over(better, member) if better else Plan(""), copies=ranking)
+
+
+def _passing_over(better: DataCopy, chosen: DataCopy) -> Plan:
+    """Return the danger of a rebuild from `chosen`, although another copy has writes that it lacks."""
+    danger = Danger(
+        Circumstance.GIVES_UP_WRITES, f"{describe(better)} has writes that {describe(chosen)} lacks"
+    )
+    objection = Refused.unchanged(Coded(danger.code, danger), command_for(better))
+    return Plan("").with_dangers([danger]).with_objection(objection)
 
 
 def _newer_member(ranking: CopyRanking, member: DataCopy) -> DataCopy | None:

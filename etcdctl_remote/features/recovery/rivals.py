@@ -45,7 +45,7 @@ def rivals_of_latest(
         *_before_losses(session, backup.manifest, backup.guess, timers),
     )
     rivals = [*members, *islice(filter(gives_more, backups), MAX_CHOICES)]
-    unread = {**backup.guess.unread, **timers.unread}
+    unread = {**backup.guess.unread, **timers.may_have_more}
     return _passing_over(chosen, rivals, backup.guess.use).then(_unseen(chosen, unread, backup.guess.use))
 
 

@@ -62,7 +62,9 @@ def choose_sources(backups: KeyBackups) -> SourceChoice:
     first, *others = (request.source for request, _ in sources.values())
     reasons = _reasons(backups.request, found, search.history.start)
     request = replace(backups.request, source=first, further_sources=tuple(others), reasons=tuple(reasons))
-    doubts = _rival_deletions(backups.request, found).then(_unread_backups(backups, found))
+    doubts = _rival_deletions(backups.request, found).then(
+        _unread_backups(backups, found, search.history.start)
+    )
     return SourceChoice(request, _merge(found, sources), list(sources.values()), doubts)
 
 
@@ -163,16 +165,20 @@ def _rival_deletions(request: KeyRequest, found: Sequence[Found]) -> Plan:
     return Plan("", notes=choices).with_dangers([danger]).with_objection(objection)
 
 
-def _unread_backups(backups: KeyBackups, found: Sequence[Found]) -> Plan:
-    """Return the danger that a backup which cannot be read is newer than a chosen one."""
-    chosen = [each.copy.name for each in found if each.copy]
-    unread = {copy.name: "it cannot be read" for each in found for copy in each.unread}
-    if chosen:
+def _unread_backups(backups: KeyBackups, found: Sequence[Found], start: int) -> Plan:
+    """Return the danger that an unread backup has later values, or shows a deletion from before the history's `start`.
+
+    A host counts only if keys come from a backup. Otherwise one that is down would stop every plain case.
+    """
+    unread = dict.fromkeys(backups.unseen, "it cannot be read")
+    if any(each.copy for each in found):
         unread |= backups.unlisted
+    elif start > 1:
+        unread |= backups.unlisted_locations
     if not unread:
         return Plan("")
     reasons = "; ".join(f"{place}: {why}" for place, why in unread.items())
-    message = f"there may be a newer backup than {join_words(chosen)}: {reasons}"
+    message = f"a backup that was not read may have more keys, or later values: {reasons}"
     danger = Danger(Circumstance.UNREAD_BACKUPS, message)
     ways = join_words(_command(backups.request, each.part, each.last) for each in found)
     hint = f"remove the cause, and run the task again; for the keys that were found, run {ways}"

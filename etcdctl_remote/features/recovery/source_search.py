@@ -36,8 +36,6 @@ class Found:
     """Those that can be undone too, the oldest first."""
     copy: DataCopy | None = None
     """The backup from before the last one; None if the cluster's history reaches back so far."""
-    unread: Sequence[DataCopy] = ()
-    """Backups that are newer than `copy`, but cannot be read."""
 
 
 @dataclass
@@ -72,16 +70,14 @@ class SourceSearch:
         copies = self.backups.up_to(self.history.last_intact(part))
         for copy, loss in self.backups.look_into(copies, part):
             if loss.size:
-                return self._found_in(copy, loss, part, copies)
+                return self._found_in(copy, loss, part)
         return None
 
-    def _found_in(self, copy: DataCopy, loss: Deletion, part: Wanted, tried: Sequence[DataCopy]) -> Found:
-        newer = (other for other in tried if other.proven_revision > copy.proven_revision)
-        unread = [other for other in newer if other.name in self.backups.unreadable]
+    def _found_in(self, copy: DataCopy, loss: Deletion, part: Wanted) -> Found:
         quiet_since = self.backups.open(copy).history.quiet_since(part)
         source, last = self._verified_twin(copy, loss, part) or (copy, loss)
         earlier = self._deleted_before(copy.proven_revision, part, [loss], over_by=quiet_since)
-        return Found(part, last, earlier, source, unread)
+        return Found(part, last, earlier, source)
 
     def _verified_twin(
         self, copy: DataCopy, loss: Deletion, part: Wanted

@@ -7,7 +7,7 @@ stored, and the highest number counts. So it does no harm if a store refuses to 
 
 import re
 import tempfile
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -61,12 +61,18 @@ def read_listing(store: BackupStore, cluster: str, provenance: Provenance | None
     return Listing(tuple(manifests), files, unknown, doubts, sizes.keys())
 
 
-def read_backwards(store: BackupStore, cluster: str, provenance: Provenance) -> Iterator[Manifest]:
+def read_backwards(
+    store: BackupStore,
+    cluster: str,
+    provenance: Provenance,
+    on_damaged: Callable[[str], None] = lambda backup: None,
+) -> Iterator[Manifest]:
     """Read a cluster's manifests one at a time, the newest first. Leave out those that are invalid or may be forged."""
     for backup, files in sorted(_manifests_by_backup(store.sizes(), cluster).items(), reverse=True):
         try:
             manifest = read_best_manifest(store, backup, files, provenance)
         except NoManifest:
+            on_damaged(backup)
             continue
         if manifest is None or _mismatch(manifest, backup, cluster):
             continue

@@ -51,11 +51,54 @@ def test_a_timers_newer_backup_counts_only_if_it_differs_in_these_keys(site):
     assert f"`restore --from {newer} --prefix /app/" in refusal(site, LATEST)["hint"]
 
 
-def test_a_location_that_is_not_mounted_matters_only_if_the_keys_come_from_a_backup(site, tmp_path):
+def test_a_timers_backups_count_after_the_schedule_is_removed(site):
+    site.put("/app/c", "new")
+    site.run_timer()
+    assert site.run("backup.schedule --remove -y").code == 0
+    site.delete(["/app/c"])
+    lose_keys(site)
+    assert refusal(site, CHOOSE)["error_code"] == "unverified-backup"
+
+
+def test_a_host_that_is_down_has_no_backups_if_no_other_had_a_timer(site):
+    assert site.run("backup.schedule --remove -y").code == 0
+    site.world.manifests.clear()
+    site.world.take_away("n3")
+    for line in (CHOOSE, LATEST):
+        lose_keys(site)
+        assert site.run(line).code == 0
+
+
+def test_a_host_with_a_timer_that_is_down_matters_only_if_the_keys_come_from_a_backup(site):
+    site.world.take_away("n3")
+    site.world.etcd.compact()
+    site.delete(["/app/a", "/app/b"])
+    assert site.run(CHOOSE).code == 0
+    lose_keys(site)
+    for line in (CHOOSE, LATEST):
+        assert refusal(site, line)["error_code"] == "unread-backups"
+
+
+def test_a_location_that_is_not_mounted_matters_only_if_the_history_is_compacted(site, tmp_path):
     shutil.rmtree(tmp_path / "nas/etcd")
     site.delete(["/app/a", "/app/b"])
     assert site.run(CHOOSE).code == 0
     lose_keys(site)
+    assert refusal(site, CHOOSE)["error_code"] == "unread-backups"
+
+
+@pytest.mark.parametrize("lost", ["nas", "nas/etcd", "nas/etcd/*.db", "nas/etcd/*.db.json"])
+def test_a_backup_that_is_not_read_may_hide_a_compacted_deletion(site, tmp_path, lost):
+    site.delete(["/app/a"])
+    site.put("/other", "new")
+    site.world.etcd.compact()
+    site.delete(["/app/b"])
+    shutil.rmtree(site.calendar.terminal.folder / "backups")
+    (path,) = tmp_path.glob(lost)
+    if path.is_dir():
+        shutil.rmtree(path)
+    else:
+        path.write_bytes(path.read_bytes()[::-1])
     assert refusal(site, CHOOSE)["error_code"] == "unread-backups"
 
 
