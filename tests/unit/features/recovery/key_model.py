@@ -48,6 +48,8 @@ class Model:
     deletions: int = 0
     is_plain: bool = True
     """Whether nothing has come into the middle of a deletion."""
+    is_mounted: bool = True
+    """Whether the one location, which has the signed backups, is there."""
     undone_at: int = 0
     """The time of the last undo. The manual asks for a new backup then."""
     emptied: dict[str, tuple[int, int]] = field(default_factory=dict)
@@ -102,7 +104,7 @@ class Model:
         return keys
 
     def _is_sure(self, backup: Backup) -> bool:
-        return backup.is_signed and backup.changes >= self.undone_at
+        return self.is_mounted and backup.is_signed and backup.changes >= self.undone_at
 
     def may_stay_deleted(self, key: str, prefix: str) -> bool:
         """The manual's exception: long after a small deletion, one of ten times its size took all keys."""
@@ -121,6 +123,9 @@ class Model:
         is_simple = (
             self.deletions == 1 and self.is_plain and expected == self.recoverable(prefixes, only_sure=True)
         )
+        # An empty location looks like one that is not mounted, and that may hide a compacted deletion.
+        if self.compacted_at and not (self.is_mounted and any(each.is_signed for each in self.all_backups)):
+            return False
         others = (prefix for prefix in prefixes if not any(key.startswith(prefix) for key in expected))
         return bool(expected) and is_simple and all(map(self._is_intact, others))
 

@@ -3,7 +3,9 @@
 A history is a list of steps. Each is a method of `Run` with its arguments, and acts on the site and on the model.
 """
 
+import shutil
 from dataclasses import dataclass, field
+from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, Phase, event, example, given, settings
@@ -19,13 +21,16 @@ USERS = "/users/"
 ORDERS = "/orders/"
 BOTH = [USERS, ORDERS]
 A_FEW_WRITES = ("write_elsewhere", 3)
+ORDERS_FIRST = [("restore_prefixes", [ORDERS]), ("restore_latest",)]
 ANY_DANGER = "--confirm demo --allow unverified-backup --allow repeats-restore"
 
 
 @dataclass
 class Run:
     site: KeySite
+    location: Path
     model: Model = field(default_factory=Model)
+    has_timer: bool = True
 
     def write(self, prefix, count, first=0):
         """Create or change keys, each with a value that no other write has."""
@@ -52,7 +57,16 @@ class Run:
         self.model.back_up(self.site.back_up(), is_signed=True)
 
     def timer(self):
-        self.model.back_up(self.site.run_timer(), is_signed=False)
+        if self.has_timer:
+            self.model.back_up(self.site.run_timer(), is_signed=False)
+
+    def remove_schedule(self):
+        self._must("backup.schedule --remove -y")
+        self.has_timer = False
+
+    def unmount(self):
+        shutil.rmtree(self.location, ignore_errors=True)
+        self.model.is_mounted = False
 
     def restore(self, number):
         if backups := self.model.all_backups:
@@ -96,9 +110,10 @@ class Run:
             assert not model.has_plain_latest(), answer
             return
         assert model.latest().items() <= self.site.keys.items(), answer
-        alike = [backup for backup in model.backups if backup.is_signed and backup.keys == self.site.keys]
+        alike = [backup for backup in model.backups if backup.keys == self.site.keys]
         assert alike, "that data was replaced on purpose"
-        model.restore(alike[-1])
+        signed = [backup for backup in alike if backup.is_signed]
+        model.restore((signed or alike)[-1])  # a signed backup may repeat a timer's that was restored
 
     def follow(self, steps):
         for name, *arguments in steps:
@@ -153,6 +168,7 @@ ROUTINE = [
     ("backup",),
     ("compact",),
     ("timer",),
+    ("remove_schedule",),
     A_FEW_WRITES,
     ("write_elsewhere", LONG + 1),
 ]
@@ -175,17 +191,26 @@ def histories(draw):
     history = draw(st.sampled_from([[("backup",)], [("backup",), ("compact",)], [("timer",)], []]))
     for each in draw(st.permutations(events)):
         history = [*history, *draw(st.lists(routine, max_size=3)), each]
-    return [*history, *draw(st.lists(routine, max_size=3))]
+    mishap = draw(st.sampled_from([[], [], [], [("unmount",)]]))  # comes last, because a backup would undo it
+    return [*history, *draw(st.lists(routine, max_size=3)), *mishap]
+
+
+@st.composite
+def endings(draw):
+    """Draw both kinds of restore, in any order: the first one usually leaves the second nothing to bring back."""
+    return draw(st.permutations([("restore_prefixes", draw(selections)), ("restore_latest",)]))
 
 
 @pytest.fixture
 def new_run(tmp_path, monkeypatch):
-    site = deployed_key_site(tmp_path, monkeypatch)
+    location = tmp_path / "nas"
+    site = deployed_key_site(tmp_path, monkeypatch, f"backup: {{to: [{location}]}}\n")
     start = site.calendar.terminal.save()
 
     def begin():
         site.calendar.terminal.return_to(start)
-        run = Run(site)
+        shutil.rmtree(location, ignore_errors=True)
+        run = Run(site, location)
         run.follow([("write", USERS, 10), ("write", ORDERS, 30)])
         return run
 
@@ -196,10 +221,11 @@ def new_run(tmp_path, monkeypatch):
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
     phases=set(Phase) - {Phase.explain},
 )
-@given(history=histories(), selection=selections)
-@example([("delete", USERS), ("delete", ORDERS)], BOTH)
-@example([("timer",), ("delete", ORDERS), ("backup",)], [ORDERS])
-@example([("timer",), ("restore", 0), ("delete", ORDERS), ("backup",)], [ORDERS])
-@example([("backup",), ("restore", 0), ("delete", ORDERS), ("compact",)], BOTH)
-def test_a_restore_without_a_name_brings_back_all_or_exits_4(new_run, history, selection):
-    new_run().follow([*history, ("restore_prefixes", selection), ("restore_latest",)])
+@given(history=histories(), ending=endings())
+@example([("delete", USERS), ("delete", ORDERS)], [("restore_prefixes", BOTH)])
+@example([("timer",), ("delete", ORDERS), ("backup",)], ORDERS_FIRST)
+@example([("timer",), ("restore", 0), ("delete", ORDERS), ("backup",)], ORDERS_FIRST)
+@example([("backup",), ("restore", 0), ("delete", ORDERS), ("compact",)], [("restore_prefixes", BOTH)])
+@example([("backup",), ("delete", ORDERS)], [("restore_latest",)])
+def test_a_restore_without_a_name_brings_back_all_or_exits_4(new_run, history, ending):
+    new_run().follow([*history, *ending])
