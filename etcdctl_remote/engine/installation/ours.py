@@ -26,6 +26,7 @@ from ..rollout.lost_certificates import require_certificates
 from ..rollout.plan_notes import with_signing_notes
 from ..rollout.restore_state import MovedAside, RestoreNote
 from ..rollout.trials.new_settings import trial_starts
+from ..session.checkout import new_key_dangers
 from ..session.session import Session, require_addresses
 from .interface import Installation, MemberSettings
 
@@ -129,6 +130,8 @@ class OurInstallation(Installation):
         plan = tokens.stale_tokens(self.session, state, in_backup=auth)
         plan = plan.with_notes(tokens.rebuild_notes(self.session, in_backup=auth))
         plan = plan.with_notes(_certificate_notes(self.session, self.desired))
+        if self.desired.generation.new_authorities:
+            plan = plan.with_dangers(new_key_dangers(self.cluster))
         return with_signing_notes(plan, self.desired)
 
     def read_note(self, state: ClusterState) -> RestoreNote | None:

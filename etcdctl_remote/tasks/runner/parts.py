@@ -71,7 +71,6 @@ def _run(
     )
     is_rebuild = policy.rebuilds or unfinished is not None
     is_destroy = policy.task == "destroy" and not policy.rebuilds  # its undo is a rebuild
-    has_blank_hosts = not all(host.directory for host in session.records.hosts.values())
     # The changes from another operator's folder that this task would revert, because our inventory lacks them.
     reverts = inventory_check.reverted_by_task(policy, inventory_check.unseen_changes(session))
     history = HistoryPart(session, policy, is_rebuild=is_rebuild)
@@ -79,7 +78,7 @@ def _run(
     def parts() -> Iterator[Part]:
         if managed:
             yield history
-        if managed and (is_destroy or unfinished or (is_rebuild and has_blank_hosts)):
+        if managed and (is_destroy or is_rebuild):
             yield DestroyMarkPart(is_destroy)
         if not policy.rebuilds:
             yield NewerDataPart(session)

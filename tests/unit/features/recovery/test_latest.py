@@ -19,11 +19,13 @@ from etcdctl_remote.features.backups.stored.manifest import Content, Drill, KeyC
 from etcdctl_remote.plan.steps.snapshot import Sums
 from tests import exit_codes
 from tests.simulation.accounts import keys_in
+from tests.simulation.machine import Machine
 from tests.simulation.passing_time import Calendar, deployed_calendar
 from tests.simulation.rebuilds import read_simulated_data
-from tests.simulation.site import SiteWorld
+from tests.simulation.site import ClientHost, SiteWorld
 from tests.simulation.snapshots import SnapshotWorld
 from tests.unit.features.backups.stored.manifests import manifest
+from tests.unit.features.converge.commits import check_out
 
 pytestmark = pytest.mark.slow
 
@@ -123,6 +125,15 @@ def story(tmp_path, monkeypatch):
     monkeypatch.setattr(save, "_count_keys", lambda *_: KeyCount(story.revision, len(story.keys)))
     story.write(19)
     return story
+
+
+def reinstall(story):
+    """Give all hosts blank disks."""
+    old = story.world
+    machines = {name: Machine(name, machine.peer) for name, machine in old.machines.items()}
+    clients = {name: ClientHost() for name in old.clients}
+    story.site.terminal.world = World(machines, clients=clients, snapshots=old.snapshots)
+    story.site.wait()
 
 
 def test_a_timers_newer_backup_is_a_rival_also_behind_an_empty_one(story):
@@ -227,3 +238,26 @@ def test_cron_saves_the_restored_cluster_at_once_and_the_lost_garbage_is_no_loss
     story.delete()
     story.must(LATEST)
     assert len(story.keys) == 24
+
+
+def test_a_restore_in_a_ci_job_makes_no_keys_that_nobody_keeps(story, monkeypatch):
+    restore = f"restore --from {story.back_up()} --confirm demo --allow unverified-backup"
+    monkeypatch.setenv("CI", "true")
+    check_out(story.site.terminal, keep_store=True)
+    assert "loses-store" not in story.must(f"{restore} -n")["allow"]
+    reinstall(story)
+    check_out(story.site.terminal)
+    answer = story.run(restore)
+    assert (answer.code, answer.json()["error_code"]) == (exit_codes.REFUSED, "loses-store")
+
+
+def test_a_restore_onto_running_members_ends_the_mark_of_an_earlier_destroy(story):
+    old = story.back_up()
+    story.site.terminal.must("destroy")
+    reinstall(story)
+    story.site.terminal.must("deploy")
+    story.site.terminal.must(f"restore --from {old}")
+    reinstall(story)
+    check_out(story.site.terminal)
+    answer = story.run("deploy -y")
+    assert (answer.code, answer.json().get("error_code")) == (exit_codes.REFUSED, "starts-empty")
