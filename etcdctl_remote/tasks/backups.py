@@ -78,6 +78,7 @@ def backup_save(
     from ..desired.inventory.reader import load
     from ..features.backups.deployed_rules import exposures
     from ..features.backups.save import BackupRequest
+    from ..features.backups.unkept import about_unkept
     from ..features.backups.views.backup_results import saved_document, saved_text
     from ..features.members import arguments
     from ..plan.step import Plan
@@ -109,6 +110,7 @@ def backup_save(
         result = take_backup(
             path, user_interface(out, listen), request, accept_dangers=ask, with_pki=with_pki
         )
+    result = replace(result, warnings=(*result.warnings, *about_unkept(cluster)))
     for warning in (*result.problems, *result.warnings):
         out.warn(warning.sentence)
     out.result(saved_text(result), saved_document(result))
@@ -217,6 +219,7 @@ def backup_list(
     from ..features.backups.list import read_listings, write_metrics
     from ..features.backups.locations.open import open_backup_stores
     from ..features.backups.timer_backups import TimerBackups
+    from ..features.backups.unkept import about_unkept, as_kept
     from ..features.backups.views.all_backups import AllBackups
 
     out = screen(output)
@@ -227,6 +230,10 @@ def backup_list(
     stores = open_backup_stores(cluster, user_interface(out).password)
     timers = TimerBackups(cluster.name) if check or metrics else _list_on_hosts(cluster, inventory, output)
     report = read_listings(cluster, stores, datetime.now(UTC))
+    if check or metrics:
+        report = as_kept(cluster, report)
+    for finding in about_unkept(cluster):
+        out.warn(finding.sentence)
     view = AllBackups(cluster, report, timers)
     out.result(view, view.document())
     if metrics_file:

@@ -1,4 +1,4 @@
-"""Backups that a CI job throws away with its checkout. They protect nobody, so `maintain` does not count them."""
+"""Backups that a CI job throws away with its checkout. They protect nobody, so no check or metric counts them."""
 
 from collections.abc import Iterator
 from dataclasses import replace

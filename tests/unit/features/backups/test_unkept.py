@@ -1,4 +1,4 @@
-"""`maintain` in the checkout of a CI job counts only the backups that outlast the job."""
+"""In the checkout of a CI job, only the backups that outlast the job count."""
 
 import pytest
 
@@ -7,6 +7,10 @@ from tests.unit.features.converge.commits import check_out
 
 pytestmark = pytest.mark.slow
 NEWEST = "backup_newest_drilled_timestamp_seconds{"
+
+
+def freshness(metrics):
+    return [float(line.split()[-1]) > 0 for line in metrics.read_text().splitlines() if NEWEST in line]
 
 
 @pytest.mark.parametrize(
@@ -21,5 +25,11 @@ def test_backups_in_the_checkout_do_not_count(tmp_path, monkeypatch, locations, 
         answer = site.cron(f"-o json --metrics {metrics}")
         assert [finding["code"] for finding in answer.json()["findings"]] == codes
         assert answer.code == len(codes)
-        samples = [line.split()[-1] for line in metrics.read_text().splitlines() if NEWEST in line]
-        assert [float(sample) > 0 for sample in samples] == fresh
+        assert freshness(metrics) == fresh
+
+    metrics.unlink()
+    site.wait(minutes=10)
+    saved = site.terminal.must("backup")
+    listed = site.terminal.run(f"backup.list --check --metrics {metrics}")
+    assert (listed.code, freshness(metrics)) == (len(codes), fresh)
+    assert [("no backup is kept" in answer.err) for answer in (saved, listed)] == [bool(codes)] * 2
