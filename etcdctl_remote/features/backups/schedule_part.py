@@ -23,8 +23,8 @@ AFTERWARDS = Note.fact(
     "at the end, the backup schedule is updated where needed, and then takes a backup if one is due"
 )
 GONE = (
-    "the backup timer is gone, if the hosts had one: to get it back, write `schedule: 6h` under `backup` in the "
-    "inventory, and run `deploy`"
+    "the backup timer is gone, if the hosts had one: to get it back, add `schedule: 6h` to the inventory's "
+    "backup section, and run `deploy`"
 )
 
 

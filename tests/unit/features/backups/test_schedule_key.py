@@ -169,6 +169,7 @@ def test_a_restore_onto_blank_hosts_brings_the_timer_back_or_says_that_it_is_gon
     write_inventory(terminal, value)
     restored = terminal.must("restore --from nightly")
     assert (timers(terminal), GONE in restored.err) == (expected, is_told)
+    assert "`backup -i" not in restored.err
 
 
 def test_status_does_not_advise_a_new_timer_after_half_a_removal(terminal):
