@@ -126,8 +126,10 @@ class SourceSearch:
         """Whether the cluster has such keys, and no unread backup may show a deletion that is compacted."""
         present = read_former(replace(self.backups.request, wanted=part), self.backups.member)
         self.backups.namespaces |= namespace_names(present)
-        may_be_hidden = self.history.start > 1 and (self.backups.unreadable or self.backups.unlisted)
-        return has_any(present, part) and not may_be_hidden
+        return has_any(present, part) and not self._may_be_hidden()
+
+    def _may_be_hidden(self) -> bool:
+        return self.history.start > 1 and bool(self.backups.unreadable or self.backups.unlisted)
 
     def _refuse_other_history(self, parts: Sequence[Wanted], found: Sequence[Found]) -> None:
         """Leave it to the operator whether keys that only another history has are wanted in this one."""
@@ -156,7 +158,7 @@ class SourceSearch:
             )
         else:
             hint = give_up(self.backups, self.backups.all, parts[0])
-        if found:
+        if found or self._may_be_hidden():
             return Refused.unchanged(Coded("keys-not-found", message), hint + self._for_the_rest(found))
         return UsageError.unchanged(message, hint)
 

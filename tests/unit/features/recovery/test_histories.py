@@ -227,5 +227,6 @@ def new_run(tmp_path, monkeypatch):
 @example([("timer",), ("restore", 0), ("delete", ORDERS), ("backup",)], ORDERS_FIRST)
 @example([("backup",), ("restore", 0), ("delete", ORDERS), ("compact",)], [("restore_prefixes", BOTH)])
 @example([("backup",), ("delete", ORDERS)], [("restore_latest",)])
+@example([("backup",), ("delete", ORDERS), ("compact",), ("unmount",)], ORDERS_FIRST)
 def test_a_restore_without_a_name_brings_back_all_or_exits_4(new_run, history, ending):
     new_run().follow([*history, *ending])
