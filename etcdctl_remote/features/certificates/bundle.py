@@ -128,5 +128,9 @@ def prepare_bundle(folder: str, root: Path, application: Application | Issued, *
     ca_files = (*root.glob(f"ca/[0-9]*/{CA}"), *root.glob(f"current/{CA}"))
     authorities = frozenset(ca for path in ca_files for ca in chain.load(path.read_bytes()))
     destination = Bundle(Path(folder).expanduser().absolute(), earlier, authorities)
+    if any(
+        destination.folder.resolve().is_relative_to(root.resolve() / own) for own in ("ca", "generations")
+    ):
+        raise UsageError(f"--out {folder} is a part of the certificate store", "choose another folder")
     destination.refuse_others()
     return destination

@@ -72,6 +72,11 @@ def test_no_flag_replaces_the_file_that_it_names(terminal, subtests):
                 assert_refused(answer, file)
 
 
+def test_an_application_s_files_do_not_replace_the_store_s_own_ca(terminal):
+    for place in ("certs/demo/ca/0001", "certs/demo/current"):
+        assert_refused(write_to(terminal, "certs.issue", "out", place), place)
+
+
 def test_no_flag_crashes_on_the_current_folder(terminal):
     inventory = (terminal.folder / "inventory.yaml").read_bytes()
     for task, flag in writing_flags():
