@@ -10,6 +10,7 @@ from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.lock import hold
 from tests import exit_codes
 from tests.cluster import adopting, drive, folders, saved_cluster
+from tests.cluster.aged_certificates import age_certificates
 from tests.cluster.installers import INSTALLERS, installed_cluster
 
 pytestmark = pytest.mark.cluster
@@ -56,9 +57,9 @@ def test_it_backs_up_prunes_and_renews_in_silence_and_names_a_dead_member(lab3, 
     run_silently(lab3)
     assert backup_files(lab3) == [first], "none is due"
     drive.must(lab3, "backup")
+    age_certificates(lab3)
     certificates = drive.certificates(lab3)
     outdated = folders.copy(lab3, tmp_path / "outdated")
-    drive.edit(lab3, pki="{key: ecdsa-p384}")  # makes all certificates due
     with locked_by_another_run(lab3):
         run_silently(lab3)
     (kept,) = backup_files(lab3)

@@ -6,19 +6,15 @@ see `tests/cluster/ci_job.py`. The lab has five hosts. n3 is a member all the ti
 
 import re
 from dataclasses import replace
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 
 import pytest
 from cryptography import x509
-from cryptography.hazmat.primitives import hashes
-from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
 
-from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.features.lab.hosts import execute
-from etcdctl_remote.pki.renewal import with_signed_leaves
-from etcdctl_remote.pki.store import Store
 from tests import exit_codes
 from tests.cluster import clients, declared_clients, drive, folders, invariants, preinstalled
+from tests.cluster.aged_certificates import age_certificates
 from tests.cluster.ci_job import Repository
 from tests.cluster.client_access import members_accept
 from tests.lab import faults
@@ -191,7 +187,7 @@ def delete_marked_entries_and_renew(repository):
     repository.commit()
     repository.assert_applied()
 
-    age_certificates(repository)
+    age_certificates(with_store(repository))
     assert max(days_left(repository)) < 65
     pids = drive.pids(members(repository))
     run = repository.run_job()
@@ -297,32 +293,3 @@ def days_left(repository):
     pems = (execute(node, 'cat "$1"', f"{drive.PKI}/{leaf}.crt") for node in nodes for leaf in drive.LEAVES)
     ends = (x509.load_pem_x509_certificate(pem.encode()).not_valid_after_utc for pem in pems)
     return [(end - datetime.now(UTC)).days for end in ends]
-
-
-def age_certificates(repository):
-    """Give the members and the shared store certificates that are 300 days old, because no clock here can be moved."""
-    checkout = with_store(repository)
-    store = Store.beside(reader.load(checkout.inventory))
-    generation = store.load()
-    aged = {
-        (node, kind): backdated(credential, generation.authorities.signer(kind), timedelta(days=300))
-        for (node, kind), credential in generation.credentials.items()
-    }
-    store.save(replace(with_signed_leaves(generation, aged), unsaved_changes=("300 days have passed",)))
-    drive.must(checkout, "rotate-certs", "--within", "1d", "-y")  # installs them, and renews none
-
-
-def backdated(credential, authority, age):
-    """Sign a certificate again with earlier dates. The program itself dates none before its CA."""
-    leaf = x509.load_pem_x509_certificate(credential.certificate_pem)
-    builder = x509.CertificateBuilder(
-        issuer_name=leaf.issuer,
-        subject_name=leaf.subject,
-        public_key=leaf.public_key(),
-        serial_number=x509.random_serial_number(),
-        not_valid_before=leaf.not_valid_before_utc - age,
-        not_valid_after=leaf.not_valid_after_utc - age,
-        extensions=list(leaf.extensions),
-    )
-    signed = builder.sign(load_pem_private_key(authority.key.reveal, None), hashes.SHA256())
-    return replace(credential, certificate_pem=signed.public_bytes(Encoding.PEM))
