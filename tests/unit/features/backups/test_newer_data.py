@@ -305,7 +305,7 @@ def test_the_warning_stays_after_the_node_is_deleted_from_the_inventory(operator
     # Only an accepted backup gives those writes up.
     assert not operator.save_backup().manifest.counts
     assert operator.save_backup(accept=True).manifest.counts
-    assert commands_in(operator.status().advice[0]) == ["remove-node --name n3"]
+    assert commands_in(operator.status().advice[0]) == ["remove: true", "deploy", "remove-node --name n3"]
 
 
 @pytest.mark.parametrize("other", [{}, {"log_id": "2-2"}, {"member_id": 7}, {"cluster_id": 7}], ids=str)
