@@ -88,9 +88,9 @@ def _without_explained_flaws(rows: Iterable[Row], status: Status) -> Iterator[Ro
     if status.changed_by:
         explained = set(Validity) - {Validity.EXPIRING, Validity.EXPIRED}
     for row in rows:
-        if row.role == APPLICATION:
+        if row.role == APPLICATION and not status.changed_by:
             yield row
-        elif row.node not in status.gap.astray:
+        elif row.role == APPLICATION or row.node not in status.gap.astray:
             yield replace(row, faults=tuple(flaw for flaw in row.faults if flaw.code not in explained))
 
 

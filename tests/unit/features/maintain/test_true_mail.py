@@ -7,7 +7,9 @@ from datetime import timedelta
 import pytest
 
 from etcdctl_remote.desired.layout import Layout
+from etcdctl_remote.errors import Locked
 from etcdctl_remote.features.releases import first_backup
+from etcdctl_remote.tasks.runner import checked_session
 from tests.simulation.endings import INVENTORY, commands_in, node_line
 from tests.simulation.passing_time import blank_calendar
 from tests.simulation.site import ClientHost
@@ -126,6 +128,18 @@ def test_no_moment_of_a_running_deploy_is_a_finding(site):
         answer = terminal.must("status -o json")
         assert "has not finished" not in answer.out + answer.err, moment.title
         assert not [line for line in commands_in(answer.json()["advice"]) if "-node" in line], moment.title
+
+
+def test_the_clients_of_a_running_renewal_are_no_finding(site, monkeypatch):
+    def refuse(session, policy):
+        raise Locked("n1: the cluster is locked")
+
+    moments = site.terminal.kill_points("rotate-certs --force")
+    monkeypatch.setattr(checked_session, "_hold_lock", refuse)
+    for moment in moments[-5:]:
+        site.terminal.return_to(moment)
+        hold_lock(site, "rotate-certs", site.now)
+        assert mail(site) == [], moment.title
 
 
 def test_a_lock_hides_no_dead_host_and_no_fault_for_long(site):
