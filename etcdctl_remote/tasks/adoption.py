@@ -88,7 +88,7 @@ def adopt(
     elif not (loaded := load(choose_inventory(flags.inventory))).managed:  # an inventory from `attach`
         if has_import_flags:
             raise UsageError.unchanged(
-                f"{loaded.source} is from `attach`, so this run only rewrites it, and would import no key",
+                f"{loaded.source} is for an attached cluster, so this run only rewrites it, and would import no key",
                 "run `adopt` without --import first, review the inventory, then run this command again",
             )
         _look_attached(flags, loaded, password)

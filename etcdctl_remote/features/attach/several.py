@@ -6,7 +6,6 @@ from ...engine.installation.discovery.found import FoundEtcd
 from ...errors import Problem, Refused, message_without_host
 from ...values.codes import Coded
 from ...values.fix import Fix, run, steps, when
-from ..adoption.inventory_yaml import ssh_section
 from ..adoption.write_inventory import LookRequest
 from .installation.choose import SeveralEtcd
 
@@ -31,7 +30,9 @@ def _attach_to(etcd: FoundEtcd, request: LookRequest, endpoint: str | None) -> F
     command = run(
         "attach",
         cluster=request.name,
-        **ssh_section(request.login),
+        user=request.login.user or None,
+        key=request.login.key or None,
+        known_hosts=request.login.known_hosts or None,
         host=list(request.hosts),
         endpoint=endpoint,
         root_password=None if password_source == "ask" else password_source,  # noqa: S105 (where it comes from)

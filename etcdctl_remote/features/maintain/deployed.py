@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import datetime
 
+from ...desired.inventory.abilities import has_store
 from ...engine.session.histories import FETCH
 from ...engine.session.session import Session
 from ...observed.certificates.report_model import CertReport, Row, Validity
@@ -14,7 +15,7 @@ from ...values.fix import by_hand
 
 def with_deployed_nodes(session: Session) -> Session:
     """Leave out the nodes that have not been added yet, or have been removed."""
-    if not session.cluster.managed:
+    if not has_store(session.cluster):
         return session
     generation = session.certs.readable()
     installed = {name for name, host in session.records.hosts.items() if host.directory}
