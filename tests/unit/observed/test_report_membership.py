@@ -58,7 +58,8 @@ def test_members_without_a_node_are_shown() -> None:
     )
     assert report.tolerates == 0
     assert report.advice == (
-        "member a4: n4 at https://10.0.0.14:2380 is not in the inventory; add it to the inventory, or run "
+        "member a4: n4 at https://10.0.0.14:2380 is not in the inventory; add it to the inventory, with "
+        "`remove: true` if it is to leave, then run `deploy`. If it has no host that you can list, run "
         "`remove-node --name n4`",
         "4 voters tolerate no more failures than 3; add another node to the inventory, then run `add-node`",
     )

@@ -65,7 +65,18 @@ SAMPLES = {
 OWN_SAMPLES = {
     "init": {"--node": "n1=10.0.0.1", "-i": "new.yaml", "--inventory": "new.yaml"},
     "adopt": {"--host": "n1", "-i": "new.yaml", "demo": "--host=n1"},
-    "attach": {"-i": "new.yaml", "demo": "--host=n1"},
+    "attach": {
+        "-i": "new.yaml",
+        "demo": "--host=n1",
+        "--data-dir": "/var/lib/etcd",
+        "--endpoint": "https://127.0.0.1:2379",
+        "--host": "n1",
+        "--key": "inventory.yaml",
+        "--known-hosts": "inventory.yaml",
+        "--root-password": "ask",
+        "--run-by": "etcd.service",
+        "--user": "ops",
+    },
     "move-leader": {"--to": "n2"},
     "certs.issue": {"--name": "billing"},
 }
