@@ -87,6 +87,8 @@ def _refuse_whole_cluster(
     if ownership.store_is_wrong(cluster, token, hosts.values()):
         raise NotOurs.unchanged(
             f"{cluster.name} was not deployed with the certificates in certs/{cluster.name}",
+            "if another folder has deployed the cluster anew, get its certificate store with the tasks certs.backup and "
+            "certs.restore. Otherwise, "
             f"{lost_certificates.advise_restore(cluster)}. A restore moves the current folder aside. If these hosts "
             "belong to another cluster with the same name, put the right hosts in `nodes` instead",
         )
