@@ -94,8 +94,7 @@ def backup_save(
     )
     consent.refuse_other_name()
     plan = Plan(
-        f"back up {cluster.name}",
-        if_empty=f"no host changes, and the backup goes to {', '.join(cluster.backup.to)}",
+        f"back up {cluster.name} to {', '.join(cluster.backup.to)}", if_empty="a backup changes no host"
     )
     if dry_run:
         dangers = look("backup", exposures, inventory, output)
@@ -228,7 +227,7 @@ def backup_list(
         require_writable(metrics_file)
     cluster = load(choose_inventory(inventory))
     stores = open_backup_stores(cluster, user_interface(out).password)
-    timers = TimerBackups(cluster.name) if check or metrics else _list_on_hosts(cluster, inventory, output)
+    timers = TimerBackups(cluster.name) if check or metrics else list_on_hosts(cluster, inventory, output)
     report = read_listings(cluster, stores, datetime.now(UTC))
     if check or metrics:
         report = as_kept(cluster, report)
@@ -242,7 +241,7 @@ def backup_list(
         raise Exit(code=1)
 
 
-def _list_on_hosts(cluster: ClusterSpec, inventory: str, output: str) -> TimerBackups:
+def list_on_hosts(cluster: ClusterSpec, inventory: str, output: str) -> TimerBackups:
     """Ask the hosts for their timers' backups. No fault of theirs may hide the locations: the hosts may all be lost."""
     from ..desired.inventory.abilities import allows
     from ..features.backups.timer_backups import TimerBackups, none_listed, read_timer_backups

@@ -229,14 +229,22 @@ def choose_backup(
     from ..desired.inventory.reader import load
     from ..features.backups.fetch import Fetcher, locate_backup
     from ..features.backups.fetch_from_host import parse_host_copy
+    from ..features.backups.latest_doubts import LostKeys
+    from ..features.recovery.rivals import offer_timer_backups
+    from .backups import list_on_hosts
 
     cluster = load(choose_inventory(inventory))
     if on_host := parse_host_copy(cluster, source, folder, foreign=foreign):
         return on_host
     stores, name = locate_backup(cluster, source, user_interface(out).password)
-    with transfer_progress(out, "fetch the backup") as count_bytes:
-        fetcher = Fetcher(cluster, stores, folder, count_bytes, foreign=foreign, use=use)
-        return fetcher.take(name, with_pki=with_pki)
+    try:
+        with transfer_progress(out, "fetch the backup") as count_bytes:
+            fetcher = Fetcher(cluster, stores, folder, count_bytes, foreign=foreign, use=use)
+            return fetcher.take(name, with_pki=with_pki)
+    except LostKeys as refusal:
+        if refusal.before_loss.last_change:  # only hosts that we manage have that record, and timers
+            offer_timer_backups(refusal, list_on_hosts(cluster, inventory, "text"), use)
+        raise
 
 
 def _choose_and_accept(

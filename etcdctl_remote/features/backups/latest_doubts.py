@@ -57,6 +57,12 @@ class Guess:
         return _before_losses(chosen, history, self.marks)
 
 
+class LostKeys(Refused):
+    """The newest backup lacks most keys of an earlier one."""
+
+    before_loss: Manifest
+
+
 def refuse_doubtful(newest_first: Sequence[Manifest], marks: Marks, use: BackupUse) -> None:
     """Refuse the first of these backups, if there is a doubt. The others are all that were taken before it."""
     newest = newest_first[0]
@@ -122,12 +128,17 @@ def _fewer_keys(newest: Manifest, fuller: Sequence[Manifest], use: BackupUse) ->
         f"for the newest backup anyway, run {use.command(newest.name)}",
         "if the keys were deleted on purpose, `backup --accept` ends this doubt",
     )
-    return _refusal(Coded("fewer-keys", message), ways, (*fuller, newest))
+    refusal = LostKeys.unchanged(Coded("fewer-keys", message), "; ".join(ways), _contents((*fuller, newest)))
+    refusal.before_loss = fuller[0]
+    return refusal
 
 
 def _refusal(message: Coded, ways: Sequence[str], choices: Sequence[Manifest]) -> Refused:
-    contents = {backup.name: _describe(backup) for backup in choices}
-    return Refused.unchanged(message, "; ".join(ways), contents)
+    return Refused.unchanged(message, "; ".join(ways), _contents(choices))
+
+
+def _contents(backups: Iterable[Manifest]) -> dict[str, str]:
+    return {backup.name: _describe(backup) for backup in backups}
 
 
 def _describe(backup: Manifest) -> str:

@@ -17,7 +17,8 @@ from ...values.dangers import Circumstance, Danger
 from ...values.quantities import pluralize
 from ..backups.backup_copies import copy_of_backup, copy_of_timer
 from ..backups.fetch import FetchedBackup
-from ..backups.latest_doubts import MAX_CHOICES, BackupUse, Guess
+from ..backups.latest_doubts import MAX_CHOICES, BackupUse, Guess, LostKeys
+from ..backups.stored.losses import describe_fewer_keys
 from ..backups.stored.manifest import Manifest
 from ..backups.timer_backups import TimerBackups, read_timer_backups
 
@@ -47,6 +48,16 @@ def rivals_of_latest(
     rivals = [*members, *islice(filter(gives_more, backups), MAX_CHOICES)]
     unread = {**backup.guess.unread, **timers.may_have_more}
     return _passing_over(chosen, rivals, backup.guess.use).then(_unseen(chosen, unread, backup.guess.use))
+
+
+def offer_timer_backups(refusal: LostKeys, timers: TimerBackups, use: BackupUse) -> None:
+    """Put first the timers' backups that are later than the one which a refusal offers, and also from before the loss."""
+    offered = refusal.before_loss
+    full = (
+        copy_of_timer(node, each) for node, each in timers.by_date if not describe_fewer_keys(offered, each)
+    )
+    later = later_backups(copy_of_backup(offered), full)[:MAX_CHOICES]
+    refusal.hint = "; ".join((*(_way_to(copy, use) for copy in later), refusal.hint))
 
 
 def name_of_restored(session: Session, cluster_id: int) -> str:

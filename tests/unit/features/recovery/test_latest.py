@@ -147,6 +147,16 @@ def test_a_timers_newer_backup_is_a_rival_also_behind_an_empty_one(story):
     assert len(story.keys) == 19
 
 
+def test_a_refusal_after_a_loss_offers_the_timers_later_backup_first(story):
+    older = story.back_up()
+    story.write(3)
+    newer = story.run_timer("n2")
+    story.delete()
+    story.run_timer("n3")
+    empty = story.back_up()
+    assert story.refusal() == ("fewer-keys", [newer, older, empty])
+
+
 def test_a_newer_backup_without_a_drill_is_a_rival(story):
     older = story.back_up()
     story.write(1)
