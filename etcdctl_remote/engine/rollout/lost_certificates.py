@@ -11,13 +11,13 @@ from ...desired.inventory.backup_locations import folder_path, is_address
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem, Refused
 from ...observed.state import ClusterState
-from ...pki.copies import newest_copy
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...plan.journal_entries import entries, journal_path, read_lines
 from ...values.fix import Fix, by_hand, run, steps, when
 from ..session.session import Session
 from .desired_state import DesiredState
+lazy from ...pki.copies import newest_copy
 
 FROM_HOSTS = "`certs.restore --from-hosts`"
 NEW_KEYS = steps(

@@ -5,9 +5,10 @@ and its cron stores nothing for other readers. A person who takes a backup there
 """
 
 from collections.abc import Collection, Mapping, Sequence
+from typing import TYPE_CHECKING
 
 from ...desired.inventory.model import ClusterSpec
-from ...desired.inventory.summary import ENCRYPT, KEEP, encrypt_key, summary
+from ...desired.inventory.summary import ENCRYPT, KEEP, encrypt_key, recipient_key, summary
 from ...engine.session.histories import FETCH
 from ...engine.session.session import Session
 from ...errors import Refused
@@ -16,8 +17,9 @@ from ...observed.host.change_record import InventoryEntry, Record
 from ...plan.journal_entries import known_runs, own_runs
 from ...values.codes import Coded
 from ...values.dangers import Circumstance, Danger
-from .list import Listings
-from .publish import recipients
+
+if TYPE_CHECKING:  # every change loads this module
+    from .list import Listings
 
 CATCH_UP = f"{FETCH}. If this inventory is the right one, run `deploy`"
 
@@ -36,6 +38,25 @@ def record_in_backups(listings: Listings) -> Record | None:
     backups = (place.newest for place in listings.places if place.newest)
     newest = max(backups, key=lambda backup: backup.taken_at, default=None)
     return change_record.decode(newest.last_change, listings.cluster) if newest else None
+
+
+def recipients(session: Session) -> Sequence[str]:
+    """List the keys for which a backup is encrypted."""
+    return remaining_recipients(session) or session.cluster.backup.encrypt
+
+
+def removed_recipients(session: Session) -> list[str]:
+    """List the keys in `backup.encrypt` that were removed from `pki.shared`, by the hosts' record of the last change."""
+    last = session.records.last
+    if last is None or not (last.recipients or session.cluster.pki.shared):
+        return []
+    removed = last.inventory.keys() - last.recipients  # a removed key stays there, without a value
+    return [recipient for recipient in session.cluster.backup.encrypt if recipient_key(recipient) in removed]
+
+
+def remaining_recipients(session: Session) -> list[str]:
+    removed = removed_recipients(session)
+    return [recipient for recipient in session.cluster.backup.encrypt if recipient not in removed]
 
 
 def exposures(session: Session) -> list[Danger]:

@@ -9,7 +9,6 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from threading import Event
 
-from ...desired.inventory.summary import recipient_key
 from ...engine.session.progress import StageReporter
 from ...engine.session.session import Session
 from ...errors import Problem
@@ -18,6 +17,7 @@ from ...local.spool import write
 from ...pki.history import AUTHORITIES
 from ...values.finding import Finding
 from ...values.fix import by_hand
+from .deployed_rules import recipients, remaining_recipients, removed_recipients
 from .locations import store as backups
 from .locations.folder import Folder
 from .signing import sign_and_record
@@ -85,11 +85,6 @@ class SnapshotFile:
         return seal(self.path, self._sealed, recipients(self.session), sent)
 
 
-def recipients(session: Session) -> Sequence[str]:
-    """List the keys for which a backup is encrypted."""
-    return _remaining_recipients(session) or session.cluster.backup.encrypt
-
-
 def publish(
     reporter: StageReporter,
     stores: Sequence[backups.BackupStore],
@@ -103,8 +98,8 @@ def publish(
     problems = []
     manifest = snapshot.prepare_for_stores(manifest)
     path = snapshot.path.with_name(manifest.name)
-    if removed := _removed_recipients(session):
-        problems.append(_describe_removed(removed, _remaining_recipients(session), with_pki=bool(pki)))
+    if removed := removed_recipients(session):
+        problems.append(_describe_removed(removed, remaining_recipients(session), with_pki=bool(pki)))
         pki = b""
     elif cluster.backup.encrypt and AUTHORITIES in session.access.outdated_parts:
         session.ui.warn(
@@ -124,20 +119,6 @@ def publish(
         store.url for store in stores if store.newly_created and not Path(store.url).is_relative_to(home)
     ]
     return SavedBackup(manifest, stored, tuple(problems), tuple(new_folders))
-
-
-def _removed_recipients(session: Session) -> list[str]:
-    """List the keys in `backup.encrypt` that were removed from `pki.shared`, by the hosts' record of the last change."""
-    last = session.records.last
-    if last is None or not (last.recipients or session.cluster.pki.shared):
-        return []
-    removed = last.inventory.keys() - last.recipients  # a removed key stays there, without a value
-    return [recipient for recipient in session.cluster.backup.encrypt if recipient_key(recipient) in removed]
-
-
-def _remaining_recipients(session: Session) -> list[str]:
-    removed = _removed_recipients(session)
-    return [recipient for recipient in session.cluster.backup.encrypt if recipient not in removed]
 
 
 def _describe_removed(removed: Sequence[str], remaining: Sequence[str], *, with_pki: bool) -> Finding:

@@ -15,11 +15,11 @@ from ...pki.clients.client_certificates import departure_notes, exposure_notes
 from ...pki.clients.issued import Issued, read_register
 from ...pki.crl import Revocations, ToRevoke
 from ...pki.generation import Generation
-from ...pki.revoking import signed_lists, target_of, with_revocations
 from ...plan.step import Note, Plan
 from ...values.dangers import Circumstance, Danger
 from ..clients.departed import departed_certificates, exposed_certificates
 from . import enable_tls
+lazy from ...pki.revoking import signed_lists, target_of, with_revocations
 
 
 @dataclass(frozen=True)

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 
 from ...engine.change import ChangeRun, Part
 from ...plan.step import Plan
+from .destroy_marks import mark_destroyed, mark_revived
 
 
 @dataclass(eq=False)
@@ -13,8 +14,6 @@ class DestroyMarkPart(Part):
     destroys: bool
 
     def finish(self, change: ChangeRun, plan: Plan) -> Plan:
-        from .destroy_marks import mark_destroyed, mark_revived
-
         if not self.destroys:
             mark_revived(change.session)
         elif change.asked:  # a destroy with nothing to do has not asked for the cluster's name

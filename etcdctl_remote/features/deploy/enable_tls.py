@@ -23,7 +23,7 @@ from ...plan.step import Note, Plan
 from ...remote.host import Host
 from ...values.codes import Coded
 from ...values.dangers import Circumstance, Danger
-from .plain_clients import SECONDS, ObservedClients, plain_clients, watch
+lazy from .plain_clients import SECONDS, ObservedClients, plain_clients, watch
 
 
 def moves_peers(desired: DesiredState, state: ClusterState) -> bool:

@@ -13,8 +13,8 @@ from ...local.spool import write
 from ...observed.data.v2_store import V2Key
 from ...pki.keyring import encrypt
 from ...values.secret import Secret
+from ..backups.deployed_rules import recipients
 from ..backups.locations.store import BackupStore
-from ..backups.publish import recipients
 from ..backups.stored.manifest import name_of
 from ..backups.stored.seal import SUFFIX as SEALED
 

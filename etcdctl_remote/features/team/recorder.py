@@ -51,10 +51,10 @@ from ...plan.steps.membership import JoinAsLearner
 from ...plan.steps.node import StartEtcd
 from ...remote.host import Command, Host
 from . import by_certificates, ca_keys, inventory_check
-from .shared_store import content_of, is_shared, not_shared, publish
 from .store_check import token_of
 from .undeployed_edits import stray_edits
 from .work_tracker import WorkTracker
+lazy from .shared_store import content_of, is_shared, not_shared, publish
 
 SECONDS = 15.0  # the timeout for writing the record on a host
 INSTALLED, UNINSTALLED = "installed", "uninstalled"  # for `scripts/lib/record.sh`

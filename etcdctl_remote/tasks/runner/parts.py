@@ -22,7 +22,6 @@ from ...features.clients.last_endpoint import LastEndpoint
 from ...features.clients.part import ClientsPart
 from ...features.compare.part import RevisionsPart
 from ...features.converge.renewal import choose_renewal
-from ...features.deploy.destroy_mark_part import DestroyMarkPart
 from ...features.patroni.part import PatroniPart
 from ...features.recovery.ending import ClosingPart, ClusterIdPart, VerificationPart
 from ...features.recovery.newer_data_part import NewerDataPart
@@ -79,6 +78,8 @@ def _run(
         if managed:
             yield history
         if managed and (is_destroy or is_rebuild):
+            from ...features.deploy.destroy_mark_part import DestroyMarkPart
+
             yield DestroyMarkPart(is_destroy)
         if not policy.rebuilds:
             yield NewerDataPart(session)
