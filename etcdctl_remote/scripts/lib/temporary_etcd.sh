@@ -21,7 +21,7 @@ make_place() {
 remove_place() {
   if [ -n "$etcd" ]; then
     kill -9 "$etcd"
-    wait
+    wait "$etcd" # after a bare `wait`, bash may report the kill later
   fi 2>/dev/null
   cd / && durable_remove_tree "$place"
 }

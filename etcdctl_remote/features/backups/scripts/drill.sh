@@ -36,7 +36,7 @@ enter_own_directory() {
 remove_own_directory() {
   if [ "/proc/$!/cwd" -ef . ]; then
     kill -9 $!
-    wait
+    wait $! # after a bare `wait`, bash may report the kill later
   fi 2>/dev/null
   cd / && rm -rf -- "$own"
 }
