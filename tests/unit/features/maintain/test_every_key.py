@@ -7,7 +7,7 @@ import pytest
 from etcdctl_remote.features.releases import first_backup
 from tests.simulation.two_folders import differences, readers, two_folders
 from tests.unit.features.converge.commits import World
-from tests.unit.features.team.edits import EDITS, OF_ATTACHED, schema_keys
+from tests.unit.features.team.edits import EDITS, KEYS, OF_ATTACHED, schema_keys
 from tests.unit.memory_folders import in_memory
 
 
@@ -33,9 +33,10 @@ def test_every_key_has_an_edit():
 
 
 def case(key):
-    """`make check` leaves the keys that only say how to reach something to the matrix."""
-    only_reaches = {"ssh", "release", "external", "ca_key"} & set(key.split("."))
-    return pytest.param(key, marks=pytest.mark.long if only_reaches else pytest.mark.slow)
+    """`make check` has time for one key of each section, and the matrix runs the others."""
+    return pytest.param(
+        key, marks=pytest.mark.slow if key in (*KEYS, "backup.keep.last") else pytest.mark.long
+    )
 
 
 @pytest.mark.parametrize("key", [case(key) for key, edit in EDITS.items() if edit.by])

@@ -151,6 +151,12 @@ EDITS = {
     ),
 }
 
+KEYS = (
+    *("version", "nodes.<node>", "nodes.<node>.address", "ssh.user", "release.url", "settings", "service"),
+    *("paths.bin", "ports.client", "listen.client", "tls.clients", "user", "pki.names", "backup.encrypt"),
+    *("backup.schedule.every", "auth", "clients.<client>", "clients.<client>.prefix", "cluster"),
+)
+"""At least one key of each section."""
 OF_ATTACHED = ("managed", "cluster_id", "attach.")
 """These keys need `managed: false`. Nothing is deployed on such a cluster, and it has no store."""
 ENTRIES = {"nodes": "<node>", "clients": "<client>", "hosts": "<host>", "members": "<node>"}

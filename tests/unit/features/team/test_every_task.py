@@ -15,13 +15,7 @@ from tests.simulation.endings import take_simulated_backups
 from tests.simulation.rebuild_world import RebuildWorld
 from tests.simulation.two_folders import differences, readers, two_folders
 from tests.unit.features.converge.commits import World
-from tests.unit.features.team.edits import EDITS
-
-KEYS = (
-    *("version", "nodes.<node>", "nodes.<node>.address", "ssh.user", "release.url", "settings", "service"),
-    *("paths.bin", "ports.client", "listen.client", "tls.clients", "user", "pki.names", "backup.encrypt"),
-    *("backup.schedule.every", "auth", "clients.<client>", "clients.<client>.prefix", "cluster"),
-)
+from tests.unit.features.team.edits import EDITS, KEYS
 
 
 def lose_two(site):
