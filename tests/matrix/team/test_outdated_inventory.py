@@ -61,7 +61,10 @@ def test_client_unknown_to_this_folder_loses_its_access_only_with_allow(lab_fact
     assert declared_clients.ask(lab, lab.nodes[0], "app", "put", "/app/a", "1") == "OK"
     run_with_confirm(old, "deploy", "--allow", "locks-out", "--allow", "reverts-access")
     assert "app" not in declared_clients.users(lab.nodes[0])
-    # Now the first folder's inventory is the outdated one: it still has the client.
+    # Now the first folder is the outdated one: its store lacks the revocation, and its inventory still has the client.
+    assert_refused(lab, "store-outdated", "deploy", "-y")
+    shutil.rmtree(lab.state / "certs")
+    shutil.copytree(old.state / "certs", lab.state / "certs", symlinks=True)
     drive.assert_fails(lab, exit_codes.REFUSED, "`clients.app` was removed", "--allow reverts-access")
 
 
