@@ -310,7 +310,7 @@ def _connect_checks(terminal: Terminal, patch) -> None:
 
     def probe(host, address, port, credential, protocol):
         """Refuse a certificate that is in the port's revocation list."""
-        file = crl.FILES["client" if port == 2379 else "peer"]
+        file = crl.FILES["peer" if host.machine.peer.endswith(f":{port}") else "client"]
         listed = host.machine.visible_paths().get(f"{PKI}/current/{file}")
         serial = x509.load_pem_x509_certificate(credential.certificate_pem).serial_number
         is_revoked = listed and f"{serial:x}" in crl.parse_serials(listed.content)
