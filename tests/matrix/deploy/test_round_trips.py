@@ -19,11 +19,11 @@ pytestmark = pytest.mark.cluster
 
 COUNTING_PROGRAM = (sys.executable, "-m", "tests.cluster.count_round_trips")
 """Its first two arguments are the file for the counts, and the host whose commands it counts."""
-COMMANDS = 15
+COMMANDS = 16
 """The commands of a first deploy on one host, by purpose.
 
-1 takes the lock, 2 handle the record of the last change, 4 are the preflight, 1 checks whether keys may be sent, 1 creates
-the user, 2 install the release, 1 writes the files, 1 writes the unit, and 2 start etcd.
+1 takes the lock, 2 handle the record of the last change, 1 looks for backups, 4 are the preflight, 1 checks whether
+keys may be sent, 1 creates the user, 2 install the release, 1 writes the files, 1 writes the unit, and 2 start etcd.
 """
 OBSERVATIONS = 4
 """One each for the plan, for the gate before the start, for the wait until all serve, and for the verification."""
