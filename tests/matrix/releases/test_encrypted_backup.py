@@ -25,8 +25,8 @@ def test_an_upgrade_leaves_only_an_encrypted_backup_which_outlasts_pruning(lab_f
     share = lab.state / "share"
     keep = "{last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0}"
     encryption = f"encrypt: [{identity.to_public()}], identity: {tmp_path}/age.key"
-    drive.edit(lab, backup=f"{{to: [share/etcd], keep: {keep}, {encryption}}}")
     drive.deploy(lab)
+    drive.edit(lab, backup=f"{{to: [share/etcd], keep: {keep}, {encryption}}}")
     drive.put(node, "password", secrets.STORED_VALUE)
 
     refused = drive.run(lab, "upgrade", "--to", NEW, *confirm)
