@@ -138,6 +138,11 @@ class Session:
         except UsageError as problem:
             self.ui.tell(problem.message)
 
+    def unlisted_members(self, state: ClusterState) -> list[str]:
+        """Name the members that were deployed, and that this inventory lacks."""
+        members = self.records.listed_nodes & {member.name for member in state.members}
+        return sorted(members - {node.name for node in self.cluster.nodes})
+
     def require_a_host(self) -> None:
         """Raise Unreachable, with the reason of each host, if none is connected."""
         if not self.fleet.hosts:

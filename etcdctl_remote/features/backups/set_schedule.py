@@ -44,8 +44,7 @@ def set_schedule(session: Session, consent: Consent, request: schedule.Wanted) -
 
 def _refuse_unlisted_members(session: Session, state: ClusterState) -> None:
     """A deployed member that the inventory lacks would keep its timer as it is, and lose its turns on the others."""
-    members = session.records.listed_nodes & {member.name for member in state.members}
-    if unlisted := sorted(members - {node.name for node in session.cluster.nodes}):
+    if unlisted := session.unlisted_members(state):
         message = f"the inventory lacks {', '.join(unlisted)}, which the cluster has as a member"
         raise Refused.unchanged(Coded("inventory-outdated", message), "put it in, or get the newer inventory")
 

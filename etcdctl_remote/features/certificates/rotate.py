@@ -66,6 +66,8 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
     refuse_moved_members(desired, stored, state)
 
     planned = with_signing_notes(plan(desired, state, now), desired)
+    if planned and not (due.only or due.like_for_like):  # `maintain` reports such a member once it is due
+        planned = _leaving_out(planned, session.unlisted_members(state))
     sudo_log_check = start_in_background(refuse_recorded, session.fleet, planned)  # would sudo log a key?
     apply.check_signable(session, desired)
     if not desired.generation.pending_requests:
@@ -80,6 +82,16 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
         note = Note.fact(f"{text}, and is due in the last third of its life. --force renews them now")
         planned = planned.with_notes([note])
     return planned
+
+
+def _leaving_out(planned: Plan, unlisted: Collection[str]) -> Plan:
+    if not unlisted:
+        return planned
+    notes = (
+        f"{name} is not renewed, because this inventory lacks it: add it, and run the task again"
+        for name in unlisted
+    )
+    return replace(planned.with_notes(notes), left_out=(*planned.left_out, *unlisted), incomplete=True)
 
 
 def _install_leaves(

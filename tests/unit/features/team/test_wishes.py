@@ -49,10 +49,12 @@ def test_a_replaced_host_that_returns_is_not_renewed_and_its_successor_stays_in_
     assert "renewal-left" not in site.findings()
 
 
-def test_a_renewal_by_hand_keeps_a_member_that_its_inventory_lacks(site):
+def test_a_renewal_by_hand_keeps_and_names_a_member_that_its_inventory_lacks(site):
     site.deploy({"nodes": {"n4": {"address": "10.0.0.4"}}})
-    assert site.script("rotate-certs --force").code == 0
+    answer = site.script("rotate-certs --force")
+    assert (answer.code, "left out: n4" in answer.out) == (exit_codes.FAILED, True)
     assert site.store_nodes() == {"n1", "n2", "n3", "n4"}
+    assert site.script("rotate-certs --force --node n1").code == 0
 
 
 @pytest.mark.parametrize("edit", [{}, N4_FOR_N3, {"version": "3.6.18"}])
