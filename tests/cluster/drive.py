@@ -82,8 +82,30 @@ class Done:
         """Parse standard output, which must be exactly one JSON document."""
         return json.loads(self.out)
 
+    @property
+    def codes(self) -> set[str]:
+        """All codes in the JSON of a run with `-o json`: of its error, hosts, advice, risks, dangers and so on."""
+        return set(_codes_in(self.json()))
+
+    @property
+    def commands(self) -> list[str]:
+        """The commands that the run has advised, in their order. Messages have them in backticks."""
+        return re.findall(r"`([^`\n]+)`", f"{self.out}\n{self.err}")
+
     def __str__(self) -> str:
         return f"exit {self.code} after {self.seconds:.1f} s\n--- stdout\n{self.out}\n--- stderr\n{self.err}"
+
+
+def _codes_in(value: Any, key: str = "") -> Iterator[str]:
+    is_code = key.rpartition("_")[2] in ("code", "codes")
+    if isinstance(value, dict):
+        for name, inner in value.items():
+            yield from _codes_in(inner, key if is_code else name)
+    elif isinstance(value, list):
+        for inner in value:
+            yield from _codes_in(inner, key)
+    elif is_code and isinstance(value, str):
+        yield value
 
 
 class Started(ForkedProcess):
@@ -236,6 +258,14 @@ def deploy(lab: Lab) -> Done:
 def document(lab: Lab, *words: str) -> Any:
     """Run a task that has to succeed, and return its JSON."""
     return must(lab, *words, "-o", "json").json()
+
+
+def ends(lab: Lab, exit_code: int, *words: str, codes: str = "", **options: Any) -> Done:
+    """Run a task with `-o json`. Assert its exit code, and that it gives each of `codes`, which spaces separate."""
+    done = run(lab, *words, "-o", "json", **options)
+    assert done.code == exit_code, done
+    assert set(codes.split()) <= done.codes, done
+    return done
 
 
 def assert_converged(lab: Lab) -> None:
