@@ -21,6 +21,8 @@ COMMITS = {
     "0.8.0": "d067ccf",
 }
 """The commit of each released version, oldest first."""
+*_, LAST = COMMITS
+"""The last release. Only this one runs on nodes. The earlier ones are tested from what they stored."""
 FIRST_ON_OUR_PYTHON = "0.7.0"
 """The libraries that earlier versions locked have no builds for this Python. They run on that of the system."""
 TAR_FILTER = """\
