@@ -88,6 +88,16 @@ class Done:
         return set(_codes_in(self.json()))
 
     @property
+    def hosts(self) -> dict[str, str]:
+        """What the error of a run with `-o json` says about each host."""
+        return dict(self.json()["hosts"])
+
+    @property
+    def host_codes(self) -> dict[str, str]:
+        """The code that the error of a run with `-o json` gives each host."""
+        return dict(self.json()["host_codes"])
+
+    @property
     def commands(self) -> list[str]:
         """The commands that the run has advised, in their order. Messages have them in backticks."""
         return re.findall(r"`([^`\n]+)`", f"{self.out}\n{self.err}")
@@ -260,11 +270,17 @@ def document(lab: Lab, *words: str) -> Any:
     return must(lab, *words, "-o", "json").json()
 
 
-def ends(lab: Lab, exit_code: int, *words: str, codes: str = "", **options: Any) -> Done:
-    """Run a task with `-o json`. Assert its exit code, and that it gives each of `codes`, which spaces separate."""
+def ends(
+    lab: Lab, exit_code: int, *words: str, codes: str = "", naming: Sequence[str] = (), **options: Any
+) -> Done:
+    """Run a task with `-o json`. Assert its exit code, and that it gives each of `codes`, which spaces separate.
+
+    `naming` has the values that its messages must carry whatever their wording, such as a path or a flag.
+    """
     done = run(lab, *words, "-o", "json", **options)
     assert done.code == exit_code, done
     assert set(codes.split()) <= done.codes, done
+    assert [value for value in naming if value not in done.out + done.err] == [], done
     return done
 
 
