@@ -122,8 +122,8 @@ def run_again(lab: Lab, task: Task) -> None:
     """Run a task again, which must complete. Retry while the previous run's lock is still held."""
     end = time.monotonic() + LOCK_RELEASE
     while True:
-        done = drive.run(lab, *task.command_line(lab, again=True))
-        if "the cluster is locked" not in done.err or time.monotonic() > end:
+        done = drive.run(lab, *task.command_line(lab, again=True), "-o", "json")
+        if "locked" not in done.codes or time.monotonic() > end:
             break
         time.sleep(1)
     assert done.code == 0, done

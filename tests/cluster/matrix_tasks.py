@@ -236,7 +236,7 @@ TASKS = (
         "reboot",
         ("reboot", "--run", "sleep 1", "--within", "1m", "-y"),
         do_nothing,
-        step="run your command",
+        step="run your command",  # a step's title
         restarts=2,
         resumes=False,
     ),
@@ -264,7 +264,7 @@ TASKS = (
         "promote",
         ("promote", *FOURTH, "-y"),
         _leave_fourth_as_learner,
-        step="to a voter",
+        step="to a voter",  # a step's title
         undo=_remove_fourth,
         subject="n4",
     ),
@@ -272,7 +272,7 @@ TASKS = (
         "remove-node",
         REMOVE_THIRD,
         do_nothing,
-        step="from the member list",
+        step="from the member list",  # a step's title
         undo=_add_third_again,
         removed_node="n3",
     ),

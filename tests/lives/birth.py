@@ -1,4 +1,4 @@
-"""How a cluster begins: deployed by this or a released version, or by another tool and adopted, attached or replaced."""
+"""How a cluster begins: deployed by us or our last release, or by another tool and adopted, attached or replaced."""
 
 import shlex
 from contextlib import contextmanager
@@ -6,17 +6,18 @@ from dataclasses import dataclass, replace
 
 from etcdctl_remote.features.lab.hosts import write
 from etcdctl_remote.features.lab.image import UUTILS
-from tests import released
-from tests.cluster import adopting, compatibility, folders, installers
+from tests.cluster import adopting, folders, installers
 from tests.cluster.attached import owners_files
 from tests.lab.fixture_types import MIXED
 
 from . import access
 
+RELEASED = "released"
+"""The origin of a cluster that our last release has deployed."""
 ORIGINS = (
     {"deployed": ("3.4.23", "3.5.37", "3.6.18", "3.7.5")},
     {"kubespray": ("3.5.37", "3.6.18"), "percona": ("3.5.37", "3.6.18")},
-    dict.fromkeys(released.COMMITS, (compatibility.ETCD,)),
+    {RELEASED: ("3.5.37", "3.6.18")},
 )
 """Three groups of origins, which are equally likely. Each origin lists its versions of etcd."""
 ATTACHED = {"attached-kubespray": ("3.4.23", "3.5.37", "3.6.18"), "attached-percona": ("3.5.37", "3.6.18")}
@@ -108,30 +109,25 @@ def _install_and_attach(life, birth):
 
 @contextmanager
 def _create_managed(life, birth, program):
-    """Make a managed cluster of three. `program`, which may be a released version, runs every task that it supports."""
+    """Make a managed cluster of three. `program`, which may be the last release, runs the tasks."""
     current_program = life.program
     life.program = program
     prepare_hosts = _install_and_adopt if birth.origin in _ADOPTED else _declare
     with prepare_hosts(life, birth):
-        if birth.origin not in ("0.1.0", "0.2.0"):
-            _add_clients(life, birth)
+        _add_clients(life, birth)
         life.run("deploy")
         life.write_keys(number=0)
         life.run("backup")
         if "schedule" in birth.options:
             life.run("backup.schedule --every 1d")
-
-        deployed = life.inventory
-        life.program = current_program
-        _add_clients(life, birth)
         if "shared" in birth.options:
             key = {"recipients": [life.recipient], "identity": f"{life.place}/identity"}
             life.edit(pki={"shared": {"at": f"{life.place}/shared", **key}})
-        if program != current_program or life.inventory != deployed:
             life.run("deploy")
-        if birth.origin == "0.1.0" and "shared" in birth.options:
-            # As docs/backups.md says: sharing made a signing key, so the unsigned backup no longer counts.
-            life.run("backup")
+
+        life.program = current_program
+        if program != current_program:
+            life.run("deploy")
         yield
 
 

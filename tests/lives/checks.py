@@ -4,7 +4,7 @@ from etcdctl_remote.desired.inventory.abilities import ON_ATTACHED
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import each
 from tests import exit_codes
-from tests.cluster import attached, drive
+from tests.cluster import attached
 
 from . import access, changes
 from .life import PREFIX
@@ -100,8 +100,6 @@ def last_lines(life):
 def reading_tasks(life):
     """The read-only tasks succeed. Together they take longer than a step, so they take turns until the last step."""
     lines = READ_ONLY_COMMANDS[life.steps_left % TURNS :: TURNS] if life.steps_left else READ_ONLY_COMMANDS
-    if life.program != drive.PROGRAM:  # no released version has this task
-        lines = [line for line in lines if line != "compare"]
     if life.attached:
         lines = [line for line in lines if runs_on_attached(line.split()[0])]
     runs = {line: life.attempt(line.format(node=life.member(0).name, place=life.place)) for line in lines}
@@ -137,8 +135,7 @@ def backups(life):
     assert "error" not in checked.json(), checked
     if checked.code == 0:
         done = life.attempt("restore --from latest --dry-run")
-        undo_is_open = life.change and "has data that an undo has replaced" in done.err
-        assert done.code == 0 or undo_is_open, done
+        assert done.code == 0, done
     else:
         assert "backup" not in life.model.facts, "`backup.list --check` accepts no backup"
 

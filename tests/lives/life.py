@@ -10,8 +10,10 @@ from pathlib import Path
 
 import yaml
 
+from etcdctl_remote.desired.inventory.reader import load
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab, each
+from etcdctl_remote.pki.store import Store
 from etcdctl_remote.tasks import namespace
 from tests import exit_codes
 from tests.cluster import adopting, drive, follow_advice
@@ -22,13 +24,6 @@ PREFIX = "/data/"
 HARMLESS = {"even-voters", "keys-still-work", "no-tls", "store-outdated", "inventory-outdated"}
 """Advice codes that `status` may give about a healthy cluster."""
 UNFINISHED = "unfinished: "
-_NO_CA_KEY = "it needs a certificate, but the CA's key is not on this computer"
-_LEFT_OUT_CLIENTS = "this folder lacks the current certificates or inventory"
-"""What `start` says, with exit code 1, if it cannot end a restore from an outdated folder."""
-_OBJECTION = "Otherwise, to confirm"
-"""In a refusal that first advises a safe way, and then names the flags that overrule it."""
-_TIMERS_RIVAL = re.compile(r"^error: (n\d+:\S+ .*has writes|there may be a newer backup)", re.M)
-"""The objection that a host has, or may have, a newer backup than `latest`. The model knows only the stored ones."""
 NO_LAST_LINES = {
     "overview": "it has one row for a cluster",
     "backup.list": "it reads no record of the hosts",
@@ -47,6 +42,8 @@ class Model:
     """The facts that decide which steps can run. See `steps.step`."""
     keys: dict = field(default_factory=dict)
     before_restore: dict = field(default_factory=dict)
+    restored_members: set = field(default_factory=set)
+    """The IDs of the members that have their data from before the last restore."""
     swapped_in: dict | None = None
     """The keys that a killed restore or undo may have put in place. They count once a member has served them."""
     in_use: dict | None = None
@@ -167,15 +164,15 @@ class Life:
         self.status = None
         words = shlex.split(line)
         flags = {flag.name for flag in namespace[words[0]].get_arguments()}
-        asks = "yes" in flags and words[0] != "backup"  # it never asks, and 0.1.0 refuses the flag
         if self.model.in_use is not None and not self.change.is_open(self):
             self.model.in_use = None
-        done = drive.run(self.here, *words, *(["-y"] if asks else []), program=program or self.program)
+        done = drive.run(
+            self.here, *words, *(["-y"] if "yes" in flags else []), program=program or self.program
+        )
         self.log(f"$ {line}    # {done.seconds:.1f} s\n{done}")
-        may_overrule = _OBJECTION not in done.err or _TIMERS_RIVAL.search(done.err)
-        if may_overrule and (agreeing := with_printed_flags(line, done)) != line:
+        if (agreeing := with_printed_flags(line, done)) != line and not _has_safe_way(done):
             return self.attempt(agreeing, program)
-        if _needs_newer_store(done) and self._catch_up():
+        if _needs_newer_store(words[0], done) and self._catch_up():
             return self.attempt(line, program)
         self._update_model(words, done)
         was_killed = done.code < 0
@@ -208,11 +205,14 @@ class Life:
 
     def _has_valid_omissions(self, done):
         """During an open change, a task may exit 1 for members that are down, or for clients while the CA's key is lost."""
-        names = set(done.out.partition("; left out: ")[2].partition("\n")[0].split())
-        if not (self.change and done.code == exit_codes.FAILED and names):
+        has_error = any(line.startswith("error:") for line in done.err.splitlines())
+        if not self.change or done.code != exit_codes.FAILED or has_error:
             return False
-        down = {node.name for node in self.members} - {node.name for node in self.serving()}
-        return all(f"{name} is left out: {_NO_CA_KEY}" in done.err for name in names - down)
+        return self.serving() != self.members or self._has_lost_ca_key()
+
+    def _has_lost_ca_key(self):
+        generation = Store.beside(load(self.here.inventory)).load()
+        return bool(generation) and any(ca.key_lost for ca in generation.authorities.by_port.values())
 
     def advised_command(self, message, followed=()):
         """Return the next task that a message advises; empty if there is none, or it is read-only."""
@@ -334,9 +334,20 @@ def _is_marked(node_entry):
     return isinstance(node_entry, dict) and node_entry.get("remove", False)
 
 
-def _needs_newer_store(done):
-    """Whether a task was refused, or has left out the clients, because of this folder's store."""
-    output = done.err + done.out
-    if done.code == exit_codes.REFUSED:
-        return "`certs.restore --from FILE" in output
-    return done.code == exit_codes.FAILED and _LEFT_OUT_CLIENTS in output
+def _has_safe_way(done):
+    """Whether a refusal advises a command, beside the flags that overrule it.
+
+    That a host has, or may have, a newer backup than `latest` does not count. The model knows only the stored ones.
+    """
+    if done.code != exit_codes.REFUSED or "unread-backups" in follow_advice.confirming_flags(done):
+        return False
+    hint = follow_advice.error_lines(done)[0]
+    first_command = re.search(r"`(.+?)`", hint)
+    return bool(first_command) and not re.match(r"restore --from n\d+:", first_command[1])
+
+
+def _needs_newer_store(task, done):
+    """Whether a task was refused because of this folder's store. `start` only leaves the clients out, and exits 1."""
+    exit_code = exit_codes.FAILED if task == "start" else exit_codes.REFUSED
+    is_advised = any(command.startswith("certs.restore --from FILE") for command in done.commands)
+    return is_advised and done.code in (exit_code, exit_codes.REFUSED)

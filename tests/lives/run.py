@@ -10,21 +10,14 @@ from tests import released
 from tests.cluster import compatibility, drive
 from tests.lab.fixture_types import NEWEST
 
-from .birth import create_cluster
+from .birth import RELEASED, create_cluster
 from .checks import due_checks
 from .life import Life
 from .steps import STEPS, second_address
 
 
 def live(request, script):
-    """Run a script. Fail with each fault, and the command that replays the steps up to it."""
-    failures = faults(request, script)
-    transcript = request.getfixturevalue("tmp_path") / "transcript"
-    assert not failures, "\n".join([*failures.values(), f"all commands and their output: {transcript}"])
-
-
-def faults(request, script, release=""):
-    """Return the first failure of each check and step, by its name. With `release`, that version runs the tasks.
+    """Run a script. Fail with the first fault of each check, and the command that replays the steps up to it.
 
     A life goes on after a failed check, because it takes long to get there. A failed step ends it.
     """
@@ -42,7 +35,7 @@ def faults(request, script, release=""):
                 )
                 life.log(failures[name])
 
-    with _new_life(request, script.birth, release) as life:
+    with _new_life(request, script.birth) as life:
         for count, event in enumerate(script.events, 1):
             life.log(f"=== step {count}: {event}, at {time.strftime('%X')}")
             with recording_failure("a step", count):
@@ -56,22 +49,22 @@ def faults(request, script, release=""):
             for check in due_checks(life):
                 with recording_failure(check.__name__, count):
                     check(life)
-    return failures
+    transcript = life.place / "transcript"
+    assert not failures, "\n".join([*failures.values(), f"all commands and their output: {transcript}"])
 
 
 @contextmanager
-def _new_life(request, birth, release):
+def _new_life(request, birth):
     fixture = request.getfixturevalue
-
-    def program(version):
+    program = drive.PROGRAM
+    if birth.origin == RELEASED:
         folder = fixture("tmp_path_factory").getbasetemp() / "released"
-        return compatibility.program(released.install(version, folder)) if version else drive.PROGRAM
+        program = compatibility.program(released.install(released.LAST, folder))
 
     lab = fixture("lab_factory")(birth.hosts, version=birth.version, os=birth.os)
-    life = Life(lab, fixture("tmp_path"), fixture("programs")(NEWEST) / "etcdctl", program(release))
+    life = Life(lab, fixture("tmp_path"), fixture("programs")(NEWEST) / "etcdctl")
     try:
-        first_release = birth.origin if birth.origin in released.COMMITS else release
-        with create_cluster(life, birth, program(first_release)):
+        with create_cluster(life, birth, program):
             yield life
     finally:
         for node in lab.nodes:

@@ -1,6 +1,6 @@
 """Take a cluster through a random series of tasks and mishaps, and compare it with a model after each.
 
-`make lives SEED="1 2" STEPS=30`, or `make lives REPLAY='…'`: see CONTRIBUTING.md.
+`make lives SEED="1 2" STEPS=30`, or `make lives REPLAY='…'`: see README.md in this folder.
 """
 
 import os

@@ -18,6 +18,7 @@ from .tasks import PUT_LARGE, replace_ca
 _WIPE = "systemctl kill -s KILL etcd; systemctl stop etcd; rm -rf /var/lib/etcd/*"
 _REINSTALL = f"""systemctl disable -q --now etcd-backup.timer
 rm -rf /etc/etcdctl-remote /var/lib/etcdctl-remote /etc/systemd/system/etcd* /var/backups/etcd-*; {drive.MAKE_BLANK}"""
+_HAS_FAILED = "systemctl show -p NRestarts -p Result etcd | grep -vxE 'NRestarts=0|Result=success' || :"
 _FILL = f'for _ in $(seq 60); do said=$({PUT_LARGE}) || break; done; echo "$said"'
 
 MISHAPS = (
@@ -80,7 +81,7 @@ def damaged_databases(life, number):
         life.members,
         lambda node: execute(node, f"{power_damage.ZEROED_ROOT}; systemctl start --no-block etcd"),
     )
-    until(lambda: "which salvages" in life.run("status").out, "the failed starts", pause=1.0)
+    until(lambda: all(execute(node, _HAS_FAILED) for node in life.members), "the failed starts", pause=1.0)
     life.status = None
     life.repair()
 
@@ -94,7 +95,7 @@ def lost_hosts(life, number):
 
 @step("alarms.resolve", needs="small-quota !restoring")
 def full_database(life, number):
-    assert "database space exceeded" in execute(life.member(number), _FILL)
+    assert "database space exceeded" in execute(life.member(number), _FILL)  # etcd's words
     life.repair()
 
 

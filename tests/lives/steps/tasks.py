@@ -11,11 +11,6 @@ from .. import access, changes, checks
 from ..life import PREFIX
 from .registry import command, step
 
-_OLD_DATA_GONE = (
-    "has a record of a restore to undo",
-    "there is no data from before",
-    "before that restore, ",
-)
 _ALLOW_LOCKOUT = "--allow locks-out"
 PUT_LARGE = "head -c 750000 /dev/urandom | base64 | etcdctl.sh put /large 2>&1"
 
@@ -34,7 +29,6 @@ command("backup", "backup.save", needs="!restoring", gives="backup")
 command("prune", "backup.verify", "backup.prune", needs="backup")
 command("schedule", "backup.schedule --every 1d", needs="!schedule", gives="schedule")
 command("unschedule", "backup.schedule --remove", needs="schedule", gives="!schedule")
-command("restore", "restore --from latest {confirm}", needs="backup", gives="undo")
 command("restore-keys", f"restore --from latest --prefix {PREFIX}", needs="backup")
 command("destroy-undo", "destroy {confirm}", "destroy --undo {confirm}", gives="!schedule !undo !adopted")
 command("renew", "rotate-certs --force")
@@ -67,17 +61,28 @@ def diagnose(life, number):
     assert "error" not in done.json(), done
 
 
+@step("restore", needs="backup", gives="undo")
+def restore(life, number):
+    all_have_data = life.serving() == life.members
+    life.run(f"restore --from latest {life.confirm}")
+    life.model.restored_members = _member_ids(life) if all_have_data else set()
+
+
+def _member_ids(life):
+    return {member["ID"] for member in invariants.ask_member(life.member(0), "member", "list")["members"]}
+
+
 @step("restore backup.save", needs="undo !upgrading !restoring", gives="!undo backup")
 def undo(life, number):
-    """Undo the last restore, unless later steps have removed the old data.
+    """Undo the last restore, unless a member has no data from before it.
 
     After a downgrade, the undo advises an upgrade. This step then downgrades again.
     """
     line = f"restore --undo {life.confirm}"
     minor = _minor(life)
     done = life.attempt(line)
-    if done.code and not any(text in done.err for text in _OLD_DATA_GONE):
-        assert done.code == exit_codes.REFUSED, done
+    assert done.code in (0, exit_codes.REFUSED), done
+    if done.code and _member_ids(life) <= life.model.restored_members:
         life.run(line)
     while _minor(life) > minor:
         life.run(f"downgrade --to 3.{_minor(life) - 1}")
@@ -100,7 +105,7 @@ def replace_ca(life, number):
         if done.code == 0:
             return
         checks.clients(life)
-        if any("run `deploy`" in line for line in follow_advice.error_lines(done)):
+        if any("`deploy`" in line for line in follow_advice.error_lines(done)):
             _deploy_during_ca_replacement(life)
         if _ALLOW_LOCKOUT in done.err:
             allow = _ALLOW_LOCKOUT

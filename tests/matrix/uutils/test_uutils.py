@@ -9,18 +9,10 @@ from etcdctl_remote.features.lab import engine, image
 from etcdctl_remote.features.lab.access import give_password
 from etcdctl_remote.features.lab.hosts import CAPABILITIES, execute
 from tests.cluster import drive, terminal
-from tests.lives.run import live
-from tests.lives.script import Script
 
 pytestmark = pytest.mark.cluster
 
 ROOT = Path(__file__).parents[3]
-# A life is a sequence of tasks and accidents on one cluster, with checks after each step: see `tests/lives/`. Its first word
-# is the cluster: origin, etcd's version and options. Each step is `STEP:OPERATOR'S FOLDER:VARIANT`.
-LIFE = """deployed,3.5.37,debian14-uutils,auth,clients,schedule replace-ca:a:1 killed-replacement:b:5 finish:b:1 reboot:a:3
-stop-start:b:6 passwords:b:9 diagnose:b:0 replace-host:b:7 upgrade-3.6:a:9 destroy-undo:a:9 backup:b:8 restore:a:1
-undo:a:1 lost-majority:b:6 quota:a:7 killed-deploy:a:0 lost-disk:b:0 renew:a:7 full-database:a:3
-add-node:a:2 remove-node:b:3"""
 
 
 @pytest.mark.timeout(1200)
@@ -82,9 +74,3 @@ def test_the_common_tasks_work_also_with_a_sudo_password(lab_factory, os):
     terminal.login(lab, "admin", lab.key)
     done = terminal.run(lab, "health", answers=[("sudo password", password)])
     assert done.code == 0, done
-
-
-@pytest.mark.preinstalled
-@pytest.mark.timeout(3600)
-def test_a_long_life(request):
-    live(request, Script.parse(LIFE))

@@ -1,0 +1,109 @@
+"""What `make proof` runs. A piece is one process, and one row of the record."""
+
+import sys
+from dataclasses import dataclass, field
+
+from tests.cluster.matrix_tasks import TASKS
+
+from .plugin import ALL
+from .stories import STORIES
+
+OTHERS = ""
+"""Every ID has this text, so it stands for the tests that no earlier text has matched."""
+
+
+@dataclass(frozen=True)
+class Target:
+    """A target of the Makefile, which keeps both cores busy by itself."""
+
+    name: str
+    alone = True
+
+    def command(self, folder):
+        return ["make", self.name]
+
+
+@dataclass(frozen=True)
+class Tests:
+    """A run of pytest."""
+
+    name: str
+    paths: str
+    draws: dict = field(default_factory=dict)
+    """For a text in the tests' IDs, how many of those tests the version number chooses. Without any, all tests run."""
+    marks: str = "not alone"
+
+    @property
+    def alone(self):
+        return self.marks == "alone"
+
+    def command(self, folder):
+        options = ["-v", "-p", "tests.proof.plugin", "-m", self.marks, f"--basetemp={folder}"]
+        draws = [f"--draw={count}:{text}" for text, count in self.draws.items()]
+        return [sys.executable, "-m", "pytest", *options, *draws, *self.paths.split()]
+
+
+def story(name):
+    return Tests(f"story-{name}", "tests/proof/test_stories.py", {f"[{name}]": ALL})
+
+
+def faults(name, *, changes_members):
+    tasks = [task for task in TASKS if bool(task.subject or task.removed_node) == changes_members]
+    return Tests(f"faults-{name}", "tests/proof/test_faults.py", {f"[{task}-": ALL for task in tasks})
+
+
+def part(name, others, draws=None):
+    """Take the named tests from a part of the matrix, and this many of its others."""
+    return Tests(name, f"tests/matrix/{name}", (draws or {}) | {OTHERS: others})
+
+
+SWEEPS = {
+    "test_endings.py": 4,
+    "test_rebuild_endings.py": 3,
+    "test_attached_endings.py": 2,
+    "test_salvage.py": 4,
+    "test_disasters.py": 200,
+    "test_every_key.py": 20,
+    OTHERS: 80,
+}
+INSTALLATIONS = {
+    "test_kubeadm.py": 1,
+    "test_restore_kubeadm.py": 1,
+    "test_docker.py::test_compose": ALL,
+    "test_docker.py::test_a_unit_around_docker_run": ALL,
+    "test_podman.py": 1,
+    "test_bitnami.py": ALL,
+    "test_distributions.py": ALL,
+}
+PIECES = (
+    Target("test"),
+    Target("check"),
+    Tests("alone", "tests/matrix", {"/test_patroni": 1, "/diagnose/": 2, OTHERS: 1}, marks="alone"),
+    *map(story, STORIES),
+    faults("rolling", changes_members=False),
+    faults("members", changes_members=True),
+    Tests("sweeps", "tests/unit tests/contract", SWEEPS, marks="long"),
+    Tests("gate", "tests/matrix/gate"),
+    part("adoption", 1),
+    part("advice", 6),
+    part("applications", 1),
+    part("attach", 2, INSTALLATIONS),
+    part("backups", 5, {"test_cron_line.py": ALL, "test_on_a_mac.py": ALL}),
+    part("certificates", 2, {"test_under_traffic.py": ALL}),
+    part("changes", 4),
+    part("clients", 2),
+    part("compare", 2),
+    part("deploy", 8, {"test_distribution.py": 1, "test_round_trips.py": ALL}),
+    part("guides", 1),
+    part("hosts", 4),
+    part("lab", 3, {"test_lab_tasks.py": ALL}),
+    part("members", 2),
+    part("mistakes", 2),
+    part("recovery", 2),
+    part("reinstall", 1),
+    part("releases", 1),
+    part("status", 5, {"test_tasks.py::test_an_installed_package_is_complete": ALL}),
+    part("team", 3),
+    part("unusual", 3),
+    part("upkeep", 2),
+)
