@@ -20,13 +20,11 @@ JOURNEYS := $(LONGEST) $(filter-out $(LONGEST) $(FIRST_CLUSTER),$(sort $(wildcar
 PARTS := plans $(sort $(notdir $(wildcard tests/matrix/*)))
 PART ?= $(PARTS)
 ON_NODES := $(patsubst %,tests/matrix/%,$(filter-out plans gate faults,$(PART)))
-# The flags for the group $1 of the matrix: see tests/matrix_record.py. pytest exits with 5 if it has no test to run.
-RECORDED = -p tests.matrix_record --group=$1 $(if $(UNTIL),--until=$(UNTIL) --began=$$(date +%s))
+MATRIX := -p tests.early_failures --durations=10
+# pytest exits with 5 if it has no test to run.
 OR_NOTHING = || [ $$? = 5 ]
-export WORKERS
-export MATRIX_PARTS = $(PART)
 
-.PHONY: parts help demo test check lint unit contract first-cluster slow journeys stress lives matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench pictures versions lock clean
+.PHONY: parts help demo test check lint unit contract first-cluster slow journeys stress lives proof matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench pictures versions lock clean
 help:
 	@echo "make demo      start three local nodes with an etcd cluster"
 	@echo "make test      run lint, the quick tests and one journey on lab nodes: after each edit"
@@ -37,8 +35,9 @@ help:
 	@echo "make slow      run the other unit and contract tests"
 	@echo "make journeys  run the common tasks on lab nodes"
 	@echo "make stress    look for flaky tests: repeat those without nodes, in random order and under load"
-	@echo "make lives     run random tasks and mishaps on one cluster: SEED=7 STEPS=30 (see CONTRIBUTING.md)"
-	@echo "make matrix    run more tests: PART=certificates for one part, MINUTES=90 for the stalest (see CONTRIBUTING.md)"
+	@echo "make lives     run random tasks and mishaps on one cluster: SEED=7 STEPS=30 (see tests/lives/README.md)"
+	@echo "make proof     prove a commit for a release, in two hours: PIECE=backups runs one piece (see tests/proof/README.md)"
+	@echo "make matrix    run all other tests, for a day: PART=certificates runs one part (see tests/matrix/README.md)"
 	@echo "make bench     measure the speed on lab nodes, compared with plain ssh"
 	@echo "make pictures  record the pictures of the README on lab nodes"
 	@echo "make versions  show the etcd releases that the built-in table lacks, and their changed flags"
@@ -97,38 +96,42 @@ lives:
 	@scripts/setup matrix
 	SEED="$${SEED:-$$(date +%s)}" $(PYTEST) --dist=worksteal --verbose tests/lives
 
-# Runs the groups one after the other, and goes on if one fails. With MINUTES, no piece begins after that time.
+proof:
+	@scripts/setup matrix
+	@$(BIN)/python -m tests.proof --workers $(WORKERS) $(PIECE)
+
+# Runs the groups one after the other, and goes on if one fails.
 matrix:
 	$(if $(or $(filter-out $(PARTS),$(PART)),$(if $(strip $(PART)),,none),$(filter $(PARTS),$(MAKECMDGOALS)),$(part)),$(error \
-	  name parts so: make matrix PART="lab status"; there are: $(PARTS). CONTRIBUTING.md says which belongs to which code))
-	@failed=; until=$(if $(MINUTES),$$(($$(date +%s) + 60 * $(MINUTES)))); \
+	  name parts so: make matrix PART="lab status"; there are: $(PARTS). tests/matrix/README.md says which belongs to which code))
+	@failed=; \
 	for group in $(if $(ON_NODES),nodes alone) $(filter faults gate plans,$(PART)); do \
-	  $(MAKE) --no-print-directory matrix-$$group UNTIL=$$until || failed="$$failed $$group"; \
+	  $(MAKE) --no-print-directory matrix-$$group || failed="$$failed $$group"; \
 	done; [ -z "$$failed" ] || { echo "failed:$$failed" >&2; exit 1; }; \
-	echo "$(if $(MINUTES),what ran has passed; tests/matrix_record.tsv shows what is left,passed: $(PART))"
+	echo "passed: $(PART)"
 
 parts:
 	@echo $(PARTS)
 
 matrix-nodes:
 	@scripts/setup matrix
-	$(PYTEST) $(call RECORDED,nodes) -m "not alone" --durations=10 $(ON_NODES) $(OR_NOTHING)
+	$(PYTEST) $(MATRIX) -m "not alone" $(ON_NODES) $(OR_NOTHING)
 
 matrix-alone:
-	$(BIN)/pytest $(call RECORDED,alone) -m alone $(ON_NODES) $(OR_NOTHING)
+	$(BIN)/pytest $(MATRIX) -m alone $(ON_NODES) $(OR_NOTHING)
 
 # Any free worker takes the next cell. Elsewhere a module stays on one worker, because its tests share a cluster.
 matrix-faults:
 	@scripts/setup matrix
-	$(PYTEST) --dist=worksteal $(call RECORDED,faults) --durations=10 tests/matrix/faults $(OR_NOTHING)
+	$(PYTEST) --dist=worksteal $(MATRIX) tests/matrix/faults
 
 matrix-gate:
 	@scripts/setup tools
-	$(BIN)/pytest $(call RECORDED,gate) tests/matrix/gate $(OR_NOTHING)
+	$(BIN)/pytest tests/matrix/gate
 
 matrix-plans:
 	@scripts/setup matrix
-	$(PYTEST) $(call RECORDED,plans) -m "long or hypothesis" --hypothesis-profile=unhurried tests/unit tests/contract $(OR_NOTHING)
+	$(PYTEST) $(MATRIX) -m "long or hypothesis" --hypothesis-profile=unhurried tests/unit tests/contract
 
 bench:
 	@scripts/setup check

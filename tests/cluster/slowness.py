@@ -14,7 +14,7 @@ import pytest
 from etcdctl_remote.features.lab.engine import connect
 from etcdctl_remote.features.lab.hosts import execute
 from tests.lab import faults
-from tests.matrix_record import NOT_APPLICABLE
+from tests.reporting import NOT_APPLICABLE
 
 from . import drive, latency
 from .database_load import GatewayClient, to_base64

@@ -33,8 +33,7 @@ from etcdctl_remote.remote.host import Command
 from tests.contract import pasts
 from tests.contract.pasts import DATABASE, assert_everything, assert_true_state, overwrite, salvage_data
 from tests.contract.plain_member import running_etcd, wait_for_leader
-from tests.matrix_record import NOT_APPLICABLE
-from tests.reporting import SUMMARY_LINE
+from tests.reporting import NOT_APPLICABLE, SUMMARY_LINE
 from tests.shells import runs
 from tests.simulation import host_copies
 from tests.simulation.fake_hosts import LocalHost

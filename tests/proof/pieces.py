@@ -3,6 +3,7 @@
 import sys
 from dataclasses import dataclass, field
 
+from etcdctl_remote.remote.runners import Container, ContainerUnit, StaticPod, Unit
 from tests.cluster.matrix_tasks import TASKS
 
 from .plugin import ALL
@@ -10,6 +11,26 @@ from .stories import STORIES
 
 OTHERS = ""
 """Every ID has this text, so it stands for the tests that no earlier text has matched."""
+TASKS_BESIDE_STORIES = {
+    **dict.fromkeys(("init", "help"), "matrix/status/test_tasks.py::test_an_installed_package_is_complete"),
+    **dict.fromkeys(("lab.up", "lab.list", "lab.down"), "matrix/lab/test_lab_tasks.py"),
+    "attach": "matrix/attach/test_docker.py::test_compose",
+    "completion": "unit/test_program.py",
+    "maintain": "matrix/backups/test_cron_line.py",
+    "salvage": "matrix/backups/test_on_a_mac.py",
+}
+"""The test for each task that is neither a step of a story nor a cell of the faults."""
+PRODUCTS = {
+    **dict.fromkeys(("k3s", "RKE2", "k0s", "snap"), "matrix/attach/test_distributions.py"),
+    "kubeadm": "matrix/attach/test_restore_kubeadm.py::test_a_restore_and_its_undo_raise_the_revision",
+    "Compose": "matrix/attach/test_docker.py::test_compose",
+    "Docker": "matrix/attach/test_docker.py::test_a_unit_around_docker_run",
+    "Podman": "matrix/attach/test_podman.py::test_a_container_with_a_named_volume_and_no_unit",
+    "Bitnami": "matrix/attach/test_bitnami.py",
+}
+"""The test for each product whose etcd we attach to. The stories have those of Kubespray and Percona."""
+RUNNERS = {Unit: "k3s", StaticPod: "kubeadm", Container: "Compose", ContainerUnit: "Docker"}
+"""A product for each way in which a host can run etcd."""
 
 
 @dataclass(frozen=True)
@@ -53,8 +74,10 @@ def faults(name, *, changes_members):
 
 
 def part(name, others, draws=None):
-    """Take the named tests from a part of the matrix, and this many of its others."""
-    return Tests(name, f"tests/matrix/{name}", (draws or {}) | {OTHERS: others})
+    """Take from a part of the matrix the tests that are named above, `draws`, and this many of its other tests."""
+    named = (*TASKS_BESIDE_STORIES.values(), *PRODUCTS.values())
+    always = {test: ALL for test in named if test.startswith(f"matrix/{name}/")}
+    return Tests(name, f"tests/matrix/{name}", always | (draws or {}) | {OTHERS: others})
 
 
 SWEEPS = {
@@ -66,15 +89,6 @@ SWEEPS = {
     "test_every_key.py": 20,
     OTHERS: 80,
 }
-INSTALLATIONS = {
-    "test_kubeadm.py": 1,
-    "test_restore_kubeadm.py": 1,
-    "test_docker.py::test_compose": ALL,
-    "test_docker.py::test_a_unit_around_docker_run": ALL,
-    "test_podman.py": 1,
-    "test_bitnami.py": ALL,
-    "test_distributions.py": ALL,
-}
 PIECES = (
     Target("test"),
     Target("check"),
@@ -84,11 +98,13 @@ PIECES = (
     faults("members", changes_members=True),
     Tests("sweeps", "tests/unit tests/contract", SWEEPS, marks="long"),
     Tests("gate", "tests/matrix/gate"),
+    Tests("stored", "tests/stored"),
+    Tests("released", "tests/matrix/released"),
     part("adoption", 1),
     part("advice", 6),
     part("applications", 1),
-    part("attach", 2, INSTALLATIONS),
-    part("backups", 5, {"test_cron_line.py": ALL, "test_on_a_mac.py": ALL}),
+    part("attach", 2),
+    part("backups", 5),
     part("certificates", 2, {"test_under_traffic.py": ALL}),
     part("changes", 4),
     part("clients", 2),
@@ -96,13 +112,13 @@ PIECES = (
     part("deploy", 8, {"test_distribution.py": 1, "test_round_trips.py": ALL}),
     part("guides", 1),
     part("hosts", 4),
-    part("lab", 3, {"test_lab_tasks.py": ALL}),
+    part("lab", 3),
     part("members", 2),
     part("mistakes", 2),
     part("recovery", 2),
     part("reinstall", 1),
     part("releases", 1),
-    part("status", 5, {"test_tasks.py::test_an_installed_package_is_complete": ALL}),
+    part("status", 5),
     part("team", 3),
     part("unusual", 3),
     part("upkeep", 2),

@@ -26,7 +26,7 @@ STORIES = {
         restore backup restore-keys passwords restore downgrade-3.5 undo lost-laptop auth-off""",
     "newest-etcd": """deployed,3.7.5,schedule
         replace-host:a:2 encrypt-ca add-node killed-removal finish
-        paused-ca-replacement:a:6 revoke:b:6 finish:a:6 destroy-undo killed-deploy prune diagnose""",
+        paused-ca-replacement:a:6 revoke:b:6 finish:a:6 destroy-undo schedule killed-deploy prune diagnose""",
     "last-release": """released,3.5.37,auth,clients,schedule,encrypted,shared
         swap-and-upgrade-3.6:b:6 replace-host replace-ca:b:7 restore:a:2 lost-hosts""",
     "adopted": """kubespray,3.5.37,auth,schedule

@@ -13,7 +13,7 @@ from etcdctl_remote.features.lab.model import Lab, LabNode, each
 from tests import exit_codes
 from tests.cluster import drive
 from tests.lab.fixture_types import LabFactory
-from tests.matrix_record import NOT_APPLICABLE
+from tests.reporting import NOT_APPLICABLE
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
