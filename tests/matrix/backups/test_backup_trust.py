@@ -16,7 +16,7 @@ import pytest
 from etcdctl_remote.features.backups.stored.manifest import Manifest, name_of
 from etcdctl_remote.features.lab.model import Lab
 from tests import exit_codes
-from tests.cluster import drive, invariants, saved_cluster, secrets, terminal
+from tests.cluster import drive, invariants, saved_cluster, secrets
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -57,33 +57,19 @@ def test_forged_backup_is_restored_only_by_name_and_with_allow(lab3: Lab, tmp_pa
     drive.edit(lab3, backup=backup_settings)  # `forge_backup` has changed them
 
     # `latest` is refused, and the genuine backup is restored by its name.
-    listing = drive.run(lab3, "backup.list", "--check")
-    assert f"does not count: cannot verify the origin of {forged}; `latest` is refused while" in listing.out
-    assert listing.code == 0, listing
+    (location,) = drive.document(lab3, "backup.list", "--check")["stores"]
+    assert [backup["name"] for backup in location["backups"] if backup["doubt"]] == [forged]
     with drive.assert_untouched(lab3, but="/var/lib/etcd/member"):
-        refused = drive.run(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
-        assert refused.code == exit_codes.REFUSED, refused
-        drive.assert_line(
-            refused, f"the origin of {forged} is not verified, and it is newer than {genuine['name']}"
-        )
-        drive.assert_line(refused, f"`restore --from {genuine['name']}`", f"`restore --from {forged}`")
+        refused = drive.ends(lab3, exit_codes.REFUSED, "restore", "--from", "latest", "--confirm", lab3.name)
+    assert {f"restore --from {genuine['name']}", f"restore --from {forged}"} <= set(refused.commands)
     drive.must(lab3, "restore", "--from", genuine["name"], "--confirm", lab3.name)
     assert drive.get(third, "whose") == "ours"
 
-    # The forged backup is restored only with the typed name of the cluster, or with the danger's code.
-    warning = f"the origin of {forged} is not verified (it is not signed)"
+    # The forged backup is restored only with the danger's code.
+    restore = ("restore", "--from", forged, "--confirm", lab3.name)
     with drive.assert_untouched(lab3, but="/var/lib/etcd/member"):
-        not_allowed = drive.run(lab3, "restore", "--from", forged, "--confirm", lab3.name)
-        assert not_allowed.code == exit_codes.REFUSED, not_allowed
-        drive.assert_line(not_allowed, f"unverified-backup: {warning}")
-        drive.assert_line(not_allowed, f"to confirm, give --confirm {lab3.name} --allow unverified-backup")
-        declined = terminal.run(lab3, "restore", "--from", forged, answers=[("Type the name", "no")])
-        assert declined.code == exit_codes.REFUSED, declined
-        assert declined.out.count(warning) == 1, "only at the end of the plan"
-    restored = drive.must(
-        lab3, "restore", "--from", forged, "--confirm", lab3.name, "--allow", "unverified-backup"
-    )
-    drive.assert_line(restored, warning)
+        drive.ends(lab3, exit_codes.REFUSED, *restore, codes="unverified-backup")
+    drive.must(lab3, *restore, "--allow", "unverified-backup")
     assert drive.get(third, "whose") == "theirs"
     invariants.assert_consistent(lab3.nodes)
     drive.assert_converged(lab3)

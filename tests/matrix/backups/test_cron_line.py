@@ -24,8 +24,7 @@ def run_silently(lab, *flags):
 
 
 def finding_codes(lab):
-    done = drive.run(lab, "maintain", "-y", "-o", "json")
-    assert done.code == exit_codes.FAILED, done
+    done = drive.ends(lab, exit_codes.FAILED, "maintain", "-y")
     return [finding["code"] for finding in done.json()["findings"]]
 
 

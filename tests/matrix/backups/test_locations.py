@@ -6,7 +6,6 @@ wipes a node. `moto` is a local server that imitates S3.
 
 import json
 import os
-import re
 import shutil
 import subprocess
 from dataclasses import replace
@@ -38,10 +37,9 @@ def test_full_disks_are_refused_while_the_members_keep_running(
     # A member's disk is full.
     faults.fill(second, "/var/lib/etcd", leave_kb=100 << 10)  # leaves 100 MiB
     pids = drive.pids(lab)
-    refused = drive.run(lab, "restore", "--from", "latest", "--confirm", lab.name)
-    assert refused.code == exit_codes.REFUSED, refused
-    assert drive.pids(lab) == pids, refused
-    drive.assert_line(refused, "n2", "KiB free", "the existing data is unchanged")
+    refused = drive.ends(lab, exit_codes.REFUSED, "restore", "--from", "latest", "--confirm", lab.name)
+    assert list(refused.json()["hosts"]) == ["n2"]
+    assert drive.pids(lab) == pids
     faults.free(second, "/var/lib/etcd")
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
     assert drive.get(second, "before") == "kept"
@@ -52,11 +50,11 @@ def test_full_disks_are_refused_while_the_members_keep_running(
     small.mkdir()
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=16k", "none", str(small)], check=True)
     try:
-        failed = drive.run(lab, "backup", env={"XDG_CACHE_HOME": str(small)})
+        failed = drive.ends(lab, exit_codes.FAILED, "backup", env={"XDG_CACHE_HOME": str(small)})
     finally:
         subprocess.run(["umount", str(small)], check=True)
-    assert failed.code == exit_codes.FAILED, failed
-    drive.assert_line(failed, "are free", "are needed")
+    assert str(small) in failed.json()["error"]
+    assert "XDG_CACHE_HOME" in failed.json()["hint"]
     # The failed run has left no file beside those of the first backup.
     assert {name for name in backup_files(lab) if not name.startswith(backup["name"])} == set()
 
@@ -80,9 +78,10 @@ def test_cluster_is_rebuilt_from_the_store_after_losing_laptop_and_hosts(lab3: L
     each(lab3.nodes, lambda node: execute(node, drive.MAKE_BLANK))
     shutil.rmtree(lab3.inventory.parent / "certs")
 
-    drive.assert_line(drive.run(lab3, "restore", "--from", "latest", "-n"), "a dry run writes nothing")
-    done = drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
-    drive.assert_line(done, f"certs/{lab3.name}", "restored")
+    dry_run = drive.ends(lab3, exit_codes.REFUSED, "restore", "--from", "latest", "-n")
+    assert backup["pki"] in dry_run.json()["error"]
+    assert not (lab3.state / "certs" / lab3.name / "current").exists()
+    drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
     assert drive.get(lab3.nodes[2], "before") == "kept"
     invariants.assert_consistent(lab3.nodes)
     drive.assert_converged(lab3)
@@ -103,48 +102,34 @@ def test_backup_goes_to_folder_sftp_and_s3_and_restores_from_there(lab3: Lab, tm
         locations = ("backups", f"sftp://ops@{nas.address}/~/backups", bucket)
         drive.edit(lab3, backup=f"{{to: {json.dumps(locations)}}}")
         drive.put(first, "before", "kept")
-        saved = drive.run(lab3, "backup", "-o", "json", env=env)
-        assert saved.code == 0, saved
-        backup = saved.json()
+        backup = drive.ends(lab3, 0, "backup", env=env).json()
         assert len(backup["stored"]) == 3
-        assert drive.run(lab3, "backup.list", "--check", env=env).code == 0
-        assert drive.run(lab3, "backup.verify", env=env).out.count("restored") == 3
+        drive.ends(lab3, 0, "backup.list", "--check", env=env)
+        verified = drive.ends(lab3, 0, "backup.verify", env=env).json()["backups"]
+        assert [copy["problem"] for copy in verified] == [None] * 3
 
         drive.put(first, "after", "the backup")
         address = f"s3://backups/etcd/{backup['name']}?endpoint=http://127.0.0.1:{port}"
-        restored = drive.run(lab3, "restore", "--from", address, "--confirm", lab3.name, env=env)
-        assert restored.code == 0, restored
+        drive.ends(lab3, 0, "restore", "--from", address, "--confirm", lab3.name, env=env)
     assert (drive.get(nas, "before"), drive.get(nas, "after")) == ("kept", "")
 
-    without_s3 = drive.run(lab3, "backup", env=env)
-    assert without_s3.code == exit_codes.FAILED, "the object store has died"
-    drive.assert_line(without_s3, "could not be stored in s3://backups/etcd")
-    assert without_s3.out.count("stored in") == 2  # the folder and SFTP
+    # The object store has died.
+    without_s3 = drive.ends(lab3, exit_codes.FAILED, "backup", env=env).json()
+    assert without_s3["problem_codes"] == ["backup-not-stored"]
+    assert [place.startswith("s3:") for place in without_s3["stored"]] == [False, False]
 
 
 def test_backup_is_restored_onto_other_hosts(lab_factory: drive.Factory) -> None:
     lab = lab_factory(nodes=4)
     old = replace(lab, nodes=lab.nodes[:1])
     new = replace(lab, nodes=lab.nodes[1:])
-    text = lab.inventory.read_text("utf-8")
-
-    def list_only(part: Lab) -> None:
-        """Write the original inventory without the lines, such as `  n2: …`, of the nodes outside `part`."""
-        node_names = {node.name for node in part.nodes}
-        lines = text.splitlines(keepends=True)
-        kept_lines = [
-            line for line in lines if not (match := re.match(r"  (n\d): ", line)) or match[1] in node_names
-        ]
-        lab.inventory.write_text("".join(kept_lines), "utf-8")
-
-    list_only(old)
+    drive.list_only_nodes(lab, "n1")
     drive.deploy(old)
     drive.put(old.nodes[0], "before", "kept")
     drive.document(old, "backup")
     execute(old.nodes[0], drive.MAKE_BLANK)
-    list_only(new)
-    done = drive.must(new, "restore", "--from", "latest", "--confirm", lab.name, "--allow", "locks-out")
-    drive.assert_line(done, "none of these hosts", "two live clusters")
+    drive.list_only_nodes(lab, "n2", "n3", "n4")
+    drive.must(new, "restore", "--from", "latest", "--confirm", lab.name, "--allow", "locks-out")
     assert [drive.get(node, "before") for node in new.nodes] == ["kept"] * 3
     invariants.assert_consistent(new.nodes)
     drive.assert_converged(new)

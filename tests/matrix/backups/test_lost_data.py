@@ -33,7 +33,12 @@ def refused_commands(lab, *flags):
     """Return the restores that the refusal of `latest` prints."""
     refused = drive.run(lab, "restore", "--from", "latest", *flags, "--confirm", lab.name)
     assert refused.code == exit_codes.REFUSED, refused
-    return [shlex.split(command) for command in re.findall("`(restore --from .+?)`", refused.err)]
+    return [shlex.split(command) for command in refused.commands if command.startswith("restore --from ")]
+
+
+def latest(lab):
+    """Return the backup that `latest` means. The plan of a restore names it before any other."""
+    return re.search(r"[\w-]+\.db", drive.must(lab, "restore", "--from", "latest", "-n").out)[0]
 
 
 def advised_backups(lab):
@@ -53,7 +58,8 @@ def test_an_attached_member_that_starts_empty_is_reported_until_it_is_restored_o
         # the other only `health`. Each folder must remember the loss from that one run.
         only_status = folders.copy(lab, tmp_path / "only-attached")
         only_health = folders.copy(lab, tmp_path / "only-health")
-        good_backup = drive.document(lab, "backup")["name"]
+        saved = drive.document(lab, "backup")
+        good_backup = saved["name"]
         execute(node, START_EMPTY)
 
         status = attached.status(lab)
@@ -61,18 +67,22 @@ def test_an_attached_member_that_starts_empty_is_reported_until_it_is_restored_o
         assert attached.status(only_status)["advice_codes"] == ["revision-fell"]
         # The advice has two commands: one restores the good backup, and the other accepts the loss.
         restore, accept = re.findall("`(.+?)`", status["advice"][0])
-        health_commands = re.findall("`(.+?)`", attached.run(lab, "health", code=exit_codes.FAILED).out)
-        assert health_commands == [restore, "backup.list", accept]
+        assert attached.run(lab, "health", code=exit_codes.FAILED).commands == [
+            restore,
+            "backup.list",
+            accept,
+        ]
         attached.run(only_health, "health", code=exit_codes.FAILED)
 
         for number in range(3):  # by the last backup, new writes have raised the revision past the old one
             backup = attached.run(lab, "backup -o json", code=exit_codes.FAILED).json()
             assert backup["problem_codes"] == ["revision-fell"]
             installers.etcdctl(node, installer, "put", "new", str(number))
+        assert backup["content"]["revision"] > saved["content"]["revision"]
         for folder in (only_status, only_health):
-            assert "has since risen" in attached.status(folder)["advice"][0]
+            assert attached.status(folder)["advice_codes"][0] == "revision-fell"
         attached.run(lab, "backup.prune --yes")
-        assert f"{lab.name} from {good_backup}" in attached.run(lab, "restore --from latest -n").out
+        assert latest(lab) == good_backup
 
         # Even once the loss is accepted, the good backup stays and can be restored.
         attached.run(lab, accept)
@@ -103,7 +113,8 @@ def test_deleted_keys_stay_in_a_backup_here_and_on_the_host(lab_factory, version
     # `last: 1` keeps only `third`. The backups from just before and after the loss of the keys stay too.
     assert backup_names(lab) == {with_keys, first["name"], third["name"]}
     assert (first["warning_codes"], second["warning_codes"]) == (["fewer-keys"], [])
-    assert f"less than half of the 30 in {with_keys}" in drive.must(lab, "backup.list", "--check").out
+    (location,) = drive.document(lab, "backup.list", "--check")["stores"]
+    assert with_keys in location["fewer_keys"][first["name"]]
     assert advised_backups(lab) == [with_keys, third["name"]]
     for _ in range(2):
         # The timer keeps one backup, its newest, and also the one that has the keys.
@@ -137,7 +148,7 @@ def test_latest_is_refused_in_every_folder_after_a_deletion_and_after_an_undo(la
 
     cron("--accept")
     newest = [cron() for _ in range(2)][-1]
-    assert f"from {newest}" in drive.must(colleague, "restore", "--from", "latest", "-n").out
+    assert latest(colleague) == newest
 
     drive.must(lab3, "restore", "--from", full, "--confirm", lab3.name)
     undone = drive.document(lab3, "backup")["name"]
@@ -145,4 +156,4 @@ def test_latest_is_refused_in_every_folder_after_a_deletion_and_after_an_undo(la
     assert count_keys() == 11
     assert advised_backups(colleague) == [newest, undone]
     newest = cron()
-    assert f"from {newest}" in drive.must(colleague, "restore", "--from", "latest", "-n").out
+    assert latest(colleague) == newest

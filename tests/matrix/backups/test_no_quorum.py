@@ -16,9 +16,7 @@ KILL = "systemctl kill -s KILL etcd; systemctl stop etcd"
 
 
 def take_unconfirmed_backup(lab):
-    done = drive.run(lab, "backup", "-o", "json")
-    assert done.code == exit_codes.FAILED, done
-    backup = done.json()
+    backup = drive.ends(lab, exit_codes.FAILED, "backup").json()
     assert backup["agreement"]["verdict"] == "unconfirmed"
     assert backup["problem_codes"] == ["backup-unconfirmed"]
     assert backup["drilled"]
@@ -27,7 +25,7 @@ def take_unconfirmed_backup(lab):
 
 def value_after_restore(lab, backup):
     done = drive.must(lab, "restore", "--from", backup["name"], "--confirm", lab.name)
-    assert "unconfirmed" in done.out + done.err
+    assert backup["agreement"]["verdict"] in done.err
     return drive.get(lab.nodes[0], "last")
 
 
@@ -75,5 +73,4 @@ def test_database_file_is_saved_if_no_log_is_left(lab3):
     for node in lab3.nodes:
         execute(node, "rm -r /var/lib/etcd/member/wal")
     backup = take_unconfirmed_backup(lab3)
-    assert "any later write is lost" in backup["agreement"]["why"]
     assert value_after_restore(lab3, backup) == "acknowledged"

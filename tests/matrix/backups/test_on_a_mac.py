@@ -5,6 +5,7 @@ writes the key `precious` (`oracle.KEY`) with the value "kept". `oracle.etcdctl`
 """
 
 import base64
+import json
 import os
 import platform
 import shutil
@@ -35,19 +36,17 @@ def test_backup_verify_salvage_and_restore(lab_factory, release, programs, tmp_p
         lab = cluster.lab
 
         def run(*words, code=0):
-            done = drive.run(lab, *words, program=macos.PROGRAM, env=environment)
-            assert done.code == code, done
-            return done
+            return drive.ends(lab, code, *words, program=macos.PROGRAM, env=environment).json()
 
         cluster.create_working(NEWEST, style="variables")  # its settings are environment variables
         adopting.attach(lab)
         adopting.edit(lab, release={"archive": str(tmp_path / for_linux.name)})
         # With only the archive for Linux, this computer has no etcd for the test restore.
-        assert "for this computer is not available" in run("backup", code=exit_codes.FAILED).err
+        assert run("backup", code=exit_codes.FAILED)["problem_codes"] == ["backup-untested"]
 
         # With the zip for macOS, backups are tested and restored.
         macos.darwin_zip(programs(NEWEST), tmp_path, NEWEST, ARCHITECTURES[platform.machine()])
-        assert "test restore passed" in run("backup").out
+        assert run("backup")["drilled"]
         run("backup.verify")
         run("backup.list", "--check")
         oracle.etcdctl(cluster, "put", oracle.KEY, "later")
@@ -62,7 +61,7 @@ def test_backup_verify_salvage_and_restore(lab_factory, release, programs, tmp_p
     (tmp_path / "data.tar.gz").write_bytes(base64.b64decode(data))
     # The folder into which the earlier tasks have unpacked the zip.
     (unpacked,) = (tmp_path / "cache/etcdctl-remote/releases/programs").iterdir()
-    words = ("salvage", "--from", "data.tar.gz", "--out", "salvaged.db", "--etcd", unpacked)
+    words = ("salvage", "--from", "data.tar.gz", "--out", "salvaged.db", "--etcd", unpacked, "-o", "json")
     done = subprocess.run(
         [*macos.PROGRAM, *words],
         cwd=tmp_path,
@@ -72,5 +71,5 @@ def test_backup_verify_salvage_and_restore(lab_factory, release, programs, tmp_p
         check=False,
     )
     assert done.returncode == 0, done
-    assert "2 keys" in done.stdout + done.stderr, done  # `precious` and `after`
+    assert json.loads(done.stdout)["keys"] == 2  # `precious` and `after`
     assert macos.refused_calls(tools) == []  # no tool was called with an option that POSIX lacks

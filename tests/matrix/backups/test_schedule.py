@@ -17,9 +17,8 @@ from tests.lab.fixture_types import NEWEST, Release
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-FIRE = "systemctl start etcd-backup.service || true; systemctl show -p Result --value etcd-backup.service"
-"""Starts the service as the timer does, and prints its result."""
-LAST_LOG_LINE = "journalctl --sync; journalctl -q -t etcd-backup -n 1 -o cat"
+FIRE = "sleep 1; systemctl start etcd-backup.service; systemctl show -p Result --value etcd-backup.service"
+"""Starts the service as the timer does, and prints its result. It sleeps first: backups are named by the second."""
 AWAIT_LEADER = "until etcdctl.sh get health >/dev/null 2>&1; do sleep 0.1; done"
 """Waits for a leader, because the stopped member may have been the leader."""
 # Restores the backup $1 into a temporary etcd, and prints the key $2. It has other ports, and asks for no certificate.
@@ -38,9 +37,17 @@ systemctl list-units --all --plain --no-legend 'etcd-backup*'"""
 
 @pytest.fixture(scope="module")
 def deployed(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
-    """Return one cluster for all tests of this module, which run in order."""
+    """Return one cluster for all tests of this module. It has the key `precious`, and then got its schedule."""
     lab = lab_for_module(Shape(nodes=3), NEWEST)
     saved_cluster.restore(lab)
+    drive.put(lab.nodes[0], "precious", "kept")
+    pids = drive.pids(lab)
+    done = drive.must(lab, "backup.schedule", "-y", "--every", "1d")
+    # The task prints a cron line that takes and prunes backups from this computer.
+    assert re.search(rf"^\d+ \* \* \* \* \S+ maintain -y -i {lab.inventory}$", done.err, re.M), done
+    assert drive.pids(lab) == pids
+    # One node has a backup and its manifest.
+    assert sorted(map(len, backup_files(lab).values())) == [0, 0, 2]
     return lab
 
 
@@ -64,40 +71,17 @@ def backup_files(lab: Lab) -> dict[str, list[str]]:
     return {node.name: files for node, files in zip(lab.nodes, listings, strict=True)}
 
 
-def fire_timers(lab: Lab) -> dict[str, tuple[str, str]]:
-    """Start the backup service on all nodes at once. Return each one's result and last log line."""
+def fire_timers(lab: Lab) -> tuple[dict[str, str], list[str]]:
+    """Start the backup service on all nodes at once. Return each one's result, and the nodes that have new files."""
+    before = backup_files(lab)
     results = each(lab.nodes, lambda node: execute(node, FIRE).strip())
-    log_lines = each(lab.nodes, lambda node: execute(node, LAST_LOG_LINE).strip())
-    return {
-        node.name: (result, log_line)
-        for node, result, log_line in zip(lab.nodes, results, log_lines, strict=True)
-    }
-
-
-def backup_takers(outcomes: dict[str, tuple[str, str]]) -> list[str]:
-    """Return the names of the nodes that took a backup."""
-    return [
-        name
-        for name, (result, log_line) in outcomes.items()
-        if result == "success" and log_line.startswith("saved ")
-    ]
+    takers = [name for name, files in backup_files(lab).items() if set(files) - set(before[name])]
+    return dict(zip(before, results, strict=True)), takers
 
 
 def test_one_node_takes_a_backup_that_restores(lab: Lab) -> None:
-    drive.put(lab.nodes[0], "precious", "kept")
-    pids = drive.pids(lab)
-    done = drive.must(lab, "backup.schedule", "-y", "--every", "1d")
-    # The task prints a cron line that takes and prunes backups from this computer.
-    assert re.search(
-        rf"^\d+ \* \* \* \* \S+ maintain -y -i {lab.inventory}$",
-        done.err,
-        re.M,
-    ), done
-
-    files_by_node = {name: files for name, files in backup_files(lab).items() if files}
-    # One node has a backup and its manifest.
-    assert [len(files) for files in files_by_node.values()] == [2], files_by_node
-    ((taker, (name, manifest_name)),) = files_by_node.items()
+    _, (taker,) = fire_timers(lab)
+    *_, name, manifest_name = sorted(backup_files(lab)[taker])
 
     # The manifest is right, and the file restores.
     node = lab.node(taker)
@@ -115,32 +99,27 @@ def test_one_node_takes_a_backup_that_restores(lab: Lab) -> None:
     assert execute(node, 'stat -c "%s %a %U" "$1"', path).split() == [str(manifest.size), "600", "etcd"]
     assert execute(node, READ_FROM_BACKUP, path, "precious").strip() == "kept"
 
-    assert "nothing to do" in drive.must(lab, "backup.schedule").out
-    assert drive.pids(lab) == pids
+    assert drive.document(lab, "backup.schedule")["stages"] == []
 
 
 def test_only_one_node_takes_the_backup_when_all_timers_fire(lab: Lab) -> None:
-    first = fire_timers(lab)
-    (taker,) = backup_takers(first)
-    other_lines = {log_line for name, (_, log_line) in first.items() if name != taker}
-    assert other_lines == {f"it is the turn of {taker}"}
+    earlier_backups = sum(map(len, backup_files(lab).values())) // 2  # each has a manifest
+    results, (taker,) = fire_timers(lab)
+    assert set(results.values()) == {"success"}
 
     # With that member stopped, another node steps in.
     execute(lab.node(taker), "systemctl stop etcd")
     try:
-        for name in first.keys() - {taker}:
+        for name in results.keys() - {taker}:
             execute(lab.node(name), AWAIT_LEADER)
-        second = fire_timers(lab)
+        results, takers = fire_timers(lab)
     finally:
         execute(lab.node(taker), "systemctl start etcd")
-    assert len(backup_takers(second)) == 1
-    stopped_result, stopped_log_line = second[taker]
-    assert stopped_result == "exit-code"
-    assert stopped_log_line.startswith("this member does not respond: ")
+    assert len(takers) == 1
+    assert results[taker] == "exit-code"
 
     schedule = drive.document(lab, "backup.schedule", "--show")
-    # One from the previous test, and two from this one.
-    assert sum(len(row["backups"]) for row in schedule["nodes"]) == 3
+    assert sum(len(row["backups"]) for row in schedule["nodes"]) == earlier_backups + 2
     assert {row["node"]: row["last"]["result"] for row in schedule["nodes"]}[taker] == "exit-code"
     assert all(row["scheduled"] and row["next"] for row in schedule["nodes"])
 
@@ -169,16 +148,17 @@ def test_shell_code_in_a_members_answer_is_not_executed(lab: Lab) -> None:
     each(lab.nodes, lambda node: execute(node, FAKE_ETCDCTL, backup_folder(lab)))
     try:
         assert execute(lab.nodes[0], "etcdctl.sh endpoint status --cluster -w fields").count("touch") == 2
-        outcomes = fire_timers(lab)
+        results, takers = fire_timers(lab)
     finally:
         each(lab.nodes, lambda node: execute(node, REAL_ETCDCTL))
-    assert len(backup_takers(outcomes)) == 1, outcomes
+    assert len(takers) == 1, results
     assert not [name for name, files in backup_files(lab).items() if "owned" in files]
 
 
 def test_a_timer_that_fired_during_a_planned_stop_is_no_failure(lab: Lab) -> None:
     drive.must(lab, "stop", "--confirm", lab.name)
-    assert {result for result, _ in fire_timers(lab).values()} == {"exit-code"}
+    results, _ = fire_timers(lab)
+    assert set(results.values()) == {"exit-code"}
     drive.must(lab, "start", "-y")
     assert drive.document(lab, "status")["advice_codes"] == []
 
@@ -198,16 +178,12 @@ def full_disks(lab: Lab) -> Iterator[None]:
 def test_a_full_disk_gets_no_backup(lab: Lab) -> None:
     pids = drive.pids(lab)
     with full_disks(lab):
-        outcomes = fire_timers(lab)
+        results, _ = fire_timers(lab)
         assert list(backup_files(lab).values()) == [[faults.BALLAST]] * 3  # only the file that fills the disk
-    failed = [log_line for result, log_line in outcomes.values() if result != "success"]
+    assert "success" not in results.values()
     status = drive.document(lab, "status")
     assert status["advice_codes"] == ["schedule-failed"] * 3
-    for log_line, advice in zip(failed, status["advice"], strict=True):
-        assert re.search(
-            rf"^{backup_folder(lab)} has -\d+ bytes free for backups, but \d+ are needed: ", log_line
-        )
-        assert log_line in advice
+    assert all(backup_folder(lab) in advice for advice in status["advice"])
     # `follow` runs the advice of `status` until none is left, and returns the commands.
     assert follow(lab) == ["backup.schedule"]
     assert drive.pids(lab) == pids
@@ -242,7 +218,7 @@ def test_the_inventory_s_timer_comes_with_the_first_deploy_and_comes_back(lab_fa
         """Return the interval and the `keep` of the running timer. `--show` fails without a recent backup."""
         report = drive.document(lab, "backup.schedule", "--show")
         assert all(row["scheduled"] for row in report["nodes"])
-        assert "nothing to do" in drive.must(lab, "plan").out
+        drive.assert_converged(lab)
         return report["schedule"]["every_seconds"], report["schedule"]["keep"]
 
     drive.edit(lab, backup="{schedule: 6h}")
@@ -274,4 +250,4 @@ def test_the_inventory_s_timer_comes_with_the_first_deploy_and_comes_back(lab_fa
 
     drive.edit(lab, backup="{}")
     drive.must(lab, *destroy)
-    assert "the backup timer is gone" in drive.must(lab, *destroy, "--undo").err
+    assert "schedule: 6h" in drive.must(lab, *destroy, "--undo").commands

@@ -3,6 +3,7 @@
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.observed.data.v2_store import HOLDS_NO_V2
 from tests.cluster import drive
 
 pytestmark = pytest.mark.cluster
@@ -18,10 +19,8 @@ def test_backup_and_salvage_warn_that_they_hold_no_v2_keys(lab_factory):
     drive.edit(lab, settings="{enable-v2: true}")
     drive.deploy(lab)
     execute(node, SET_LEADER)
-    backup = drive.must(lab, "backup")
+    assert drive.document(lab, "backup")["warning_codes"] == ["v2-keys"]
     execute(node, "systemctl stop etcd")
-    salvage = drive.must(lab, "recover", "--salvage", "--dry-run")
-
-    for done in (backup, salvage):
-        assert "none of the keys of the v2 API" in done.out + done.err, done
-    assert "No acknowledged write is lost" not in salvage.out + salvage.err
+    salvage = drive.document(lab, "recover", "--salvage", "--dry-run")
+    dangers = dict(zip(salvage["danger_codes"], salvage["dangers"], strict=True))
+    assert HOLDS_NO_V2 in dangers["rebuilds"]

@@ -68,10 +68,21 @@ def fill_bucket(s3, endpoint, tmp_path):
     return fill
 
 
-def output_of(folder, *words):
-    done = program.run(*words, folder=folder, program=program.PROGRAM)
+def document(folder, *words):
+    done = program.run(*words, "--output", "json", folder=folder, program=program.PROGRAM)
     assert done.returncode == 0, done.stderr
-    return done.stdout
+    return json.loads(done.stdout)
+
+
+def still_stored(folder, *flags):
+    """Prune, and tell for each deleted backup whether it still takes space."""
+    deleted = document(folder, "backup.prune", *flags)["deleted"]
+    return {backup["name"]: backup["still_stored"] for backup in deleted}
+
+
+def hidden(folder):
+    (location,) = document(folder, "backup.list")["stores"]
+    return location["hidden"]
 
 
 def run_advised_delete(s3, text):
@@ -91,23 +102,15 @@ def delete(store, *name_prefixes):
 
 def test_pruning_a_plain_bucket_deletes(fill_bucket, tmp_path):
     fill_bucket("backups")
-    assert output_of(tmp_path, "backup.prune", "--yes").strip().endswith("2 backups (48 B) deleted")
-    assert "marker" not in output_of(tmp_path, "backup.list")
+    assert still_stored(tmp_path, "--yes") == {OLDEST: False, MIDDLE: False}
+    assert hidden(tmp_path) == []
 
 
 def test_pruning_a_locked_bucket_frees_nothing(fill_bucket, tmp_path):
     fill_bucket(LOCKED)
-    assert "would be hidden by delete markers, which frees no space" in output_of(
-        tmp_path, "backup.prune", "-n"
-    )
-    pruned = json.loads(output_of(tmp_path, "backup.prune", "--yes", "--output", "json"))
-    assert [(backup["name"], backup["still_stored"]) for backup in pruned["deleted"]] == [
-        (OLDEST, True),
-        (MIDDLE, True),
-    ]
-    listing = output_of(tmp_path, "backup.list")
-    assert f"still stored behind delete markers: 2 backups (48 B), the newest is {MIDDLE}" in listing
-    assert "aws s3api" not in listing
+    for flag in ("--dry-run", "--yes"):
+        assert still_stored(tmp_path, flag) == {OLDEST: True, MIDDLE: True}
+    assert [(backup["name"], backup["size"]) for backup in hidden(tmp_path)] == [(MIDDLE, 24), (OLDEST, 24)]
 
 
 def test_versioning_enabled_after_the_backups_is_noticed(s3, fill_bucket, tmp_path):
@@ -115,14 +118,14 @@ def test_versioning_enabled_after_the_backups_is_noticed(s3, fill_bucket, tmp_pa
     s3.create_bucket(Bucket="later")
     fill_bucket("later")
     s3.put_bucket_versioning(Bucket="later", VersioningConfiguration={"Status": "Enabled"})
-    assert "frees no space" in output_of(tmp_path, "backup.prune", "--yes")
+    assert still_stored(tmp_path, "--yes") == {OLDEST: True, MIDDLE: True}
 
 
 def test_advice_recovers_a_backup_behind_two_delete_markers(s3, fill_bucket):
     store = fill_bucket(LOCKED)
     delete(store, OLDEST, MIDDLE)
     store.remove(OLDEST)  # adds the second delete marker
-    with pytest.raises(UsageError, match="still stored behind a delete marker") as caught:
+    with pytest.raises(UsageError) as caught:
         find_named([store], OLDEST, Provenance())
     run_advised_delete(s3, caught.value.hint)
     assert find_named([store], OLDEST, Provenance()).best_first[0].manifest == BACKUPS[0]
@@ -135,7 +138,7 @@ def test_latest_warns_of_a_newer_hidden_backup(s3, fill_bucket, file, tmp_path):
     store.remove(file)
     copies = find_latest([store], "demo", NOW, Provenance())
     assert copies.best_first[0].name == MIDDLE
-    assert re.search("`aws.*`", output_of(tmp_path, "backup.list"))[0] in copies.notes[0]
+    assert hidden(tmp_path)[0]["undelete"] in copies.notes[0]
     run_advised_delete(s3, copies.notes[0])
     assert find_latest([store], "demo", NOW, Provenance()).best_first[0].name == NEWEST
 
@@ -144,7 +147,7 @@ def test_an_emptied_bucket_gives_its_newest_backup_back(s3, fill_bucket):
     """An intruder has deleted everything. Object lock exists for this case."""
     store = fill_bucket(LOCKED)
     delete(store, "demo")  # every name begins with that of the cluster
-    with pytest.raises(Refused, match="behind a delete marker") as caught:
+    with pytest.raises(Refused) as caught:
         find_latest([store], "demo", NOW, Provenance())
     run_advised_delete(s3, str(caught.value))
     assert find_latest([store], "demo", NOW, Provenance()).best_first[0].name == NEWEST

@@ -4,6 +4,7 @@
 shows which backup was restored.
 """
 
+import re
 from datetime import timedelta
 from pathlib import Path
 
@@ -24,13 +25,20 @@ DAMAGED_LINES = (
 )
 
 
-def write_and_back_up(lab: Lab, ahead: timedelta, value: str, expected_line: str) -> str:
+def write_and_back_up(lab: Lab, ahead: timedelta, value: str) -> str:
     """Write a value, take a backup with a clock that is `ahead`, and return the backup's name."""
     drive.put(lab.nodes[0], "last", value)
-    done = clocks.run(lab, ahead, "backup")
+    done = clocks.run(lab, ahead, "backup", "-o", "json")
     assert done.code == 0, done
-    drive.assert_line(done, expected_line)
-    return done.out.partition(":")[0]
+    assert ("date" in done.commands) == bool(ahead), done  # the warning about a wrong clock advises it
+    return done.json()["name"]
+
+
+def assert_clock_is_refused(lab: Lab, ahead: timedelta, *words: str) -> None:
+    refused = clocks.run(lab, ahead, *words, "-o", "json")
+    assert refused.code == exit_codes.REFUSED, refused
+    assert list(refused.json()["hosts"]) == ["n1", "n2", "n3"]
+    assert "sudo timedatectl set-ntp true" in refused.commands
 
 
 def test_newest_backup_is_found_despite_wrong_dates_and_damaged_files(lab3: Lab, tmp_path: Path) -> None:
@@ -41,46 +49,40 @@ def test_newest_backup_is_found_despite_wrong_dates_and_damaged_files(lab3: Lab,
     keep = "{last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0}"
     drive.edit(lab, backup=f"{{to: [{store}, {other_store}], keep: {keep}}}")
 
-    first = write_and_back_up(lab, ahead=0 * HOUR, value="first", expected_line="store the backup … done")
-    second = write_and_back_up(
-        lab, ahead=2 * HOUR, value="second", expected_line="is 2 h ahead of the clocks of the hosts"
-    )
-    last = write_and_back_up(
-        lab, ahead=-3 * YEAR, value="last", expected_line="is 1095 d behind the clocks of the hosts"
-    )
+    first = write_and_back_up(lab, ahead=0 * HOUR, value="first")
+    second = write_and_back_up(lab, ahead=2 * HOUR, value="second")
+    last = write_and_back_up(lab, ahead=-3 * YEAR, value="last")
     assert last < first < second, "by their dates"  # a backup's name has its date
     damage_manifest_and_journal(lab, store, last)
 
-    pruned = drive.must(lab, "backup.prune", "-y")
-    drive.assert_line(pruned, f"keeping {last}: {last}.json is not a backup manifest: it is empty")
+    assert f"{last}.json" in drive.must(lab, "backup.prune", "-y").err
+    assert (store / last).exists()
     # Pruning has kept the truly newest backup.
     assert {path.name for path in other_store.glob("*.db")} == {last}
 
     # No certificate is issued with a wrong clock.
     for ahead in (-2 * HOUR, 3 * YEAR):
-        refused = clocks.run(lab, ahead, "rotate-certs", "-y")
-        assert refused.code == exit_codes.REFUSED, refused
-        drive.assert_line(refused, "this computer's clock (", "disagrees with n1, n2, n3")
+        assert_clock_is_refused(lab, ahead, "rotate-certs", "-y")
 
     # `latest` is the backup that was taken last, whatever its date.
     drive.put(lab.nodes[0], "last", "lost")
     done = clocks.run(lab, -2 * HOUR, "restore", "--from", "latest", "--confirm", lab.name)
     assert done.code == 0, done
-    drive.assert_line(done, f"{store}: its copy of {last} was skipped")
+    drive.assert_line(done, str(store), last)  # the copy that was skipped
     assert drive.get(lab.nodes[1], "last") == "last"
 
     # An undo that would issue certificates with a wrong clock changes nothing.
     pids = drive.pids(lab)
     # `current` links to the set of certificates that is in use.
     generation = (lab.state / "certs" / lab.name / "current").readlink()
-    refused = clocks.run(lab, 3 * YEAR, "restore", "--undo", "--confirm", lab.name)
-    assert refused.code == exit_codes.REFUSED, refused
-    drive.assert_line(refused, "this computer's clock (", "nothing was issued; nothing was changed")
+    assert_clock_is_refused(lab, 3 * YEAR, "restore", "--undo", "--confirm", lab.name)
     assert drive.pids(lab) == pids
     assert (lab.state / "certs" / lab.name / "current").readlink() == generation
     drive.must(lab, "restore", "--undo", "--confirm", lab.name)
     assert drive.get(lab.nodes[1], "last") == "lost"
-    assert "restore --undo  done" in drive.must(lab, "audit").out
+    assert ("restore --undo", "done") in [
+        (run["asked"], run["outcome"]) for run in drive.document(lab, "audit")["runs"]
+    ]
     drive.assert_converged(lab)
 
 
@@ -91,6 +93,8 @@ def damage_manifest_and_journal(lab: Lab, store: Path, name: str) -> None:
         journal.write(DAMAGED_LINES)
     drive.must(lab, "members")
     for words in (("defrag", "-n"), ("audit",)):
-        drive.assert_line(drive.must(lab, *words), "skipped a damaged line of the journal")
-    expected = f"not a backup: {name}: {name}.json is not a backup manifest: it is empty"
-    assert expected in drive.must(lab, "backup.list").out
+        assert re.search(r"\[1\]|\\x00", drive.must(lab, *words).err)  # the first or the last damaged line
+    assert [list(location["unknown"]) for location in drive.document(lab, "backup.list")["stores"]] == [
+        [name],
+        [],
+    ]
