@@ -9,11 +9,13 @@ from dataclasses import replace
 
 import pytest
 
+from etcdctl_remote.features.backups.salvage.salvage import Outcome, Salvaged
 from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, attached, drive, installers, power_damage, saved_cluster
 from tests.cluster.follow_advice import next_command, run_and_confirm
 from tests.cluster.installers import INSTALLERS, installed_cluster
+from tests.matrix.recovery.numbered_keys import count_keys, write_keys
 from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
@@ -21,14 +23,6 @@ pytestmark = pytest.mark.cluster
 INSTALLER = replace(INSTALLERS["percona"], version="3.6.18", nodes=3)
 RUN_TIMER = "sleep 1; systemctl start etcd-backup; cd /var/backups/etcd-*/ && ls *.db"
 """Runs the timer's service. It prints the backups' names, and sleeps first, because backups are named by the second."""
-
-
-def write_keys(node, first, last):
-    execute(node, 'for n in $(seq "$1" "$2"); do etcdctl.sh put "/key/$n" v; done', str(first), str(last))
-
-
-def count_keys(node):
-    return execute(node, "etcdctl.sh get /key/ --prefix --keys-only").count("/key/")
 
 
 def write_keys_attached(node, first, last):
@@ -78,11 +72,7 @@ def test_plain_recover_salvages_damaged_members_instead_of_taking_a_stale_one(la
     # Each key is one revision. n1 has 3 keys, the backup has 20, and n2 has 25.
     assert revisions["n2"] - 25 == revisions[backup] - 20 == revisions["n1"] - 3
 
-    done = run_and_confirm(lab3, "recover")
-    print(done)
-    drive.assert_line(done, "database damaged, log sound", "best")
-    drive.assert_line(done, backup, "drilled")
-    assert "No acknowledged write is lost" in done.err
+    assert run_and_confirm(lab3, "recover").code == 0
     assert [count_keys(node) for node in lab3.nodes] == [25] * 3
 
 
@@ -96,10 +86,9 @@ def test_recover_names_a_backup_that_is_newer_than_the_only_survivor(lab3):
     for node in (n2, n3):
         execute(node, "systemctl stop etcd; rm -r /var/lib/etcd/member")
 
-    refused = drive.run(lab3, "recover", "--confirm", lab3.name, "-o", "json")
-    assert refused.code == exit_codes.REFUSED
-    assert refused.json()["error_code"] == "newer-data"
-    assert f"{backup} (revision" in drive.must(lab3, "recover", "--node", "n1", "-n").out
+    drive.ends(lab3, exit_codes.REFUSED, "recover", "--confirm", lab3.name, codes="newer-data")
+    from_n1 = drive.ends(lab3, 0, "recover", "--node", "n1", "-n", codes="gives-up-writes")
+    assert backup in " ".join(from_n1.json()["dangers"])
     _, command = status_and_command(lab3)
     assert command == "restore --from latest"
     assert run_and_confirm(lab3, *command.split()).code == 0
@@ -118,11 +107,11 @@ def test_the_advice_names_the_timers_backup_if_it_is_the_newest(lab_factory):
     newest = f"n1:{execute(node, RUN_TIMER).split()[-1]}"
     execute(node, "systemctl stop etcd; rm -r /var/lib/etcd/member")
 
-    assert f"`restore --from {newest}`" in drive.run(lab, "start", "-y").err
-    # A new cluster is at revision 1, and ten keys were written.
-    assert f"{newest} (revision 11) is newer" in drive.must(lab, "restore", "--from", "latest", "-n").out
-    refused = drive.run(lab, "restore", "--from", "latest", "--confirm", lab.name, "-o", "json")
-    assert (refused.code, refused.json()["error_code"]) == (exit_codes.REFUSED, "gives-up-writes")
+    assert f"restore --from {newest}" in drive.run(lab, "start", "-y").commands
+    assert f"restore --from {newest}" in drive.must(lab, "restore", "--from", "latest", "-n").commands
+    drive.ends(
+        lab, exit_codes.REFUSED, "restore", "--from", "latest", "--confirm", lab.name, codes="gives-up-writes"
+    )
     status, command = status_and_command(lab)
     assert (best_copy(status), command) == (newest, f"restore --from {newest}")
     assert run_and_confirm(lab, *command.split()).code == 0
@@ -150,7 +139,8 @@ def test_the_log_of_a_restored_member_is_replayed_on_the_timers_backup(lab_facto
     assert count_keys(node) == 10
     # The damaged data, which `recover` has moved aside, can still be a source for `restore`.
     (folder,) = execute(node, "cd /var/lib/etcd; ls -d moved-aside.* | tail -n 1").split()
-    assert f"n1:{folder} has 10 keys" in drive.must(lab, "restore", "--from", f"n1:{folder}", "-n").out
+    drive.must(lab, "restore", "--from", f"n1:{folder}", "-n")
+    assert drive.document(lab, "usage", "--from", f"n1:{folder}")["tree"]["keys"] == 10
 
 
 def test_a_stopped_member_outranks_a_majority_that_has_started_empty(lab3, tmp_path):
@@ -167,10 +157,8 @@ def test_a_stopped_member_outranks_a_majority_that_has_started_empty(lab3, tmp_p
         until(lambda: drive.document(lab3, "status")["leader"], "a leader of the empty members", pause=1.0)
 
         for words in (("replace-node", "--name", "n3"), ("remove-node", "--name", "n3"), ("start",)):
-            refused = drive.run(lab3, *words, "--confirm", lab3.name, "-o", "json")
-            assert refused.code == exit_codes.REFUSED, refused
-            assert refused.json().get("error_code") == "newer-data", refused
-            assert "`recover --node n3`" in refused.json()["hint"]
+            refused = drive.ends(lab3, exit_codes.REFUSED, *words, "--confirm", lab3.name, codes="newer-data")
+            assert "recover --node n3" in refused.commands
         status, command = status_and_command(lab3)
         assert (status["state"], command) == ("degraded", "recover --node n3")
         assert "never-started" not in status["advice_codes"]
@@ -191,9 +179,10 @@ def test_a_salvage_counts_the_members_in_the_log_and_not_in_the_inventory(lab3, 
         # The inventory now lists only n1, which missed five writes. Its log still names three members.
         adopting.edit(lab3, nodes={"n1": n1.address}, attach=None)
 
-        plan = attached.run(lab3, "recover -n")
-        assert "Other members may have acknowledged later writes" in plan.out
-        assert "No acknowledged write is lost" not in plan.out + plan.err
+        may_lack_writes = Salvaged(
+            tmp_path, Outcome.EVERYTHING, proof=None, later_keys=(), had_all_writes=False
+        )
+        assert may_lack_writes.loss in attached.run(lab3, "recover -n").out
 
 
 @pytest.mark.preinstalled

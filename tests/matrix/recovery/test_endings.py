@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 # Titles of the steps of a restore at which it is killed. After SWAPPED the new data is in place, and no member runs.
 SWAPPED = "write /etc/etcd/identity"
 STARTED = "start etcd*"
-COMPARING = "record * that the data is in place"
+COMPARING = "record * that the data is in place"  # a step's title
 """The members are compared right after this step."""
 # Two clients for the inventory. `app` logs in with a certificate, and `pg` with a password.
 DECLARED = {
@@ -111,8 +111,8 @@ def test_an_undo_of_a_restore_that_was_still_preparing_leaves_the_earlier_one_al
 
     first_undo = undo(lab3)
     assert common_values(lab3, "original", "since") == ("", "yes")
-    drive.assert_line(first_undo, f"a further `restore --undo` would reach the restore of {backup}")
+    drive.assert_line(first_undo, "`restore --undo`", backup)  # what a further undo would reach
     assert "etcdctl-remote.restored" not in execute(lab3.nodes[0], "ls /var/lib/etcd")
 
-    drive.assert_line(undo(lab3), f"this undoes the restore of {backup}, which started", "min ago")
+    assert backup in undo(lab3).err
     assert common_values(lab3, "original", "since") == ("yes", "")

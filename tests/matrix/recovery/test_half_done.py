@@ -14,6 +14,7 @@ from etcdctl_remote.desired.inventory.reader import load
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.features.lab import releases
 from etcdctl_remote.features.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import adopting, drive, installers, invariants
 from tests.cluster.installers import INSTALLERS, installed_cluster
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
@@ -28,8 +29,9 @@ def lose_data(node, data="/var/lib/etcd", unit="etcd.service"):
     execute(node, 'systemctl stop "$2"; rm -rf "$1"/member', data, unit)
 
 
-def last_line(done):
-    return done.err.strip().rpartition("\n")[2]
+def reminders(done):
+    """Return the tasks that a run advises in its last line, where it reminds of an unfinished change."""
+    return re.findall("`([a-z][a-z.-]*)", done.err.strip().rpartition("\n")[2])
 
 
 @pytest.mark.preinstalled
@@ -51,20 +53,20 @@ def test_a_paused_upgrade_and_a_paused_ca_replacement_block_neither_recover_nor_
     assert "mixed-versions" in drive.document(lab, "status")["advice_codes"]
 
     recovered = drive.must(lab, "recover", "--node", upgraded, *confirm)
-    assert f"{upgraded} has etcd {NEW}" in recovered.err
-    assert "unfinished:" not in recovered.err
+    drive.assert_line(recovered, upgraded, NEW, OLD)
+    assert "upgrade" not in reminders(recovered)
     assert set(invariants.running_releases(lab).values()) == {OLD}
     assert drive.get(lab.nodes[0], "during") == "the upgrade"
     # The two runs from before the loss ended with a reminder of the paused upgrade.
     for done in (paused, health):
-        assert last_line(done).startswith("unfinished: a change of etcd's version"), done
+        assert "upgrade" in reminders(done), done
 
     drive.must(lab, "rotate-certs", "--ca", "--pause-before-drop", *confirm)
     drive.must(lab, "upgrade", "--to", NEW, "--pause", *confirm)
     # The oldest backup is the one that the first upgrade took, before the key `during` was written.
     backup = min(lab.state.glob("backups/*.db.before-upgrade")).stem
     restored = drive.must(lab, "restore", "--from", backup, *confirm)
-    assert last_line(restored).startswith("unfinished: a CA is being replaced"), restored
+    assert "rotate-certs" in reminders(restored), restored
     assert set(invariants.running_releases(lab).values()) == {OLD}
     assert drive.get(lab.nodes[0], "during") == ""
     drive.assert_converged(lab)
@@ -75,7 +77,7 @@ def test_a_killed_adoption_blocks_neither_start_nor_replace_node_nor_recover(lab
     confirm = ("--confirm", lab3.name)
     with installed_cluster(lab3, installer, tmp_path):
         adopting.write_inventory(lab3)
-        take_over = f"move the old {installer.unit} aside, and restart etcd from our unit"
+        take_over = f"move the old {installer.unit} aside, and restart etcd from our unit"  # a step's title
         # Kill the run after this step, when the first member has been taken over.
         kill_point = ("all", take_over, "after")
         assert drive.run(lab3, *kill_point, "adopt", "-y", program=PROGRAM_KILLED_AT).code == KILLED
@@ -88,11 +90,8 @@ def test_a_killed_adoption_blocks_neither_start_nor_replace_node_nor_recover(lab
 
         execute(replaced, 'systemctl stop "$1"', installer.unit)
         started = drive.must(lab3, "start", "-y")
-        assert last_line(started).startswith("unfinished: an adoption"), started
-
-        assert (
-            drive.run(lab3, "destroy", *confirm, "-o", "json").json()["error_code"] == "adoption-unfinished"
-        )
+        assert "adopt" in reminders(started), started
+        drive.ends(lab3, exit_codes.REFUSED, "destroy", *confirm, codes="adoption-unfinished")
 
         lose_data(replaced, installer.data, installer.unit)
         drive.must(lab3, "replace-node", "--name", replaced.name, *confirm)
@@ -101,7 +100,7 @@ def test_a_killed_adoption_blocks_neither_start_nor_replace_node_nor_recover(lab
         for node in lab3.nodes:
             if node != survivor:
                 lose_data(node, installer.data)
-        assert "unfinished:" not in drive.must(lab3, "recover", *confirm).err
+        assert "adopt" not in reminders(drive.must(lab3, "recover", *confirm))
         assert adopting.managers(lab3, installer) == ["ours"] * 3
         assert "adoption" in drive.must(lab3, "etcdctl", "-c", "get during").out
         drive.assert_converged(lab3)
@@ -147,7 +146,7 @@ def test_an_adoption_killed_before_all_hosts_have_our_files_leads_to_a_repair(la
         drive.must(lab3, "adopt", "--undo", "-y")
         assert adopting.managers(lab3, installer) == ["theirs"] * 3
         # The certificate store of the killed adoption is in the way. Move it aside, as the task advises.
-        assert f"move certs/{lab3.name} aside" in drive.run(lab3, "adopt", "-y").err
+        assert f"certs/{lab3.name}" in drive.ends(lab3, exit_codes.REFUSED, "adopt", "-y").json()["hint"]
         store = lab3.state / "certs" / lab3.name
         store.rename(store.with_name(f"{lab3.name}.moved-aside.20260101T000000Z"))
         drive.must(lab3, "adopt", "-y")

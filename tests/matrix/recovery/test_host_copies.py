@@ -24,9 +24,7 @@ def test_a_timers_backup_and_each_kind_of_folder_are_restored(lab_factory):
     timer_backup = "n1:" + execute(node, run_timer).split()[-1]
     drive.put(node, "/late", "2")
 
-    done = drive.must(lab, "restore", "--from", timer_backup, *unsigned)
-    drive.assert_line(done, f"{timer_backup} passed a test restore")
-    drive.assert_line(done, f"the origin of {timer_backup} is not verified")
+    drive.ends(lab, 0, "restore", "--from", timer_backup, *unsigned, codes="unverified-backup")
     assert (drive.get(node, "/early"), drive.get(node, "/late")) == ("1", "")
 
     # The error for an unknown name lists the host's copies. One is the data that the restore moved aside, which has /late.
@@ -34,9 +32,17 @@ def test_a_timers_backup_and_each_kind_of_folder_are_restored(lab_factory):
     assert unknown.code == exit_codes.USAGE, unknown
     assert timer_backup in unknown.err, unknown
     (moved_aside,) = re.findall(r"n1:moved-aside\.\w+", unknown.err)
-    only_yes = drive.run(lab, "restore", "--from", moved_aside, "--key", "/late", "-y")
-    assert only_yes.code == exit_codes.REFUSED, only_yes
-    assert "--allow unverified-backup (--yes is not enough)" in only_yes.err, only_yes
+    drive.ends(
+        lab,
+        exit_codes.REFUSED,
+        "restore",
+        "--from",
+        moved_aside,
+        "--key",
+        "/late",
+        "-y",
+        codes="unverified-backup",
+    )
     drive.must(lab, "restore", "--from", moved_aside, "--key", "/late", *unsigned)
     assert drive.get(node, "/late") == "2"
 

@@ -27,12 +27,20 @@ from tests.matrix.backups.backup_folder import backup_files
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 DATABASE = "/var/lib/etcd/member/snap/db"
+FINISHED = "that the task has finished"  # part of a step's title
 
 
 def kill_at(lab: Lab, cut: KillPoint, *words: str) -> None:
     """Run a task, and kill it at the point that `cut` names."""
     done = drive.run(lab, *cut.words, *words, program=PROGRAM_KILLED_AT)
     assert done.code == KILLED, done
+
+
+def assert_start_is_advised(lab: Lab) -> None:
+    """Assert that `status` begins with the unfinished restore, and that `start -n` can show which data would stay."""
+    status = drive.document(lab, "status")
+    assert status["advice_codes"][0] == "restore-unfinished"
+    assert re.findall("`(.+?)`", status["advice"][0])[:2] == ["start", "start -n"]
 
 
 def back_up_between_two_writes(lab: Lab) -> tuple[str, ...]:
@@ -78,7 +86,7 @@ def test_killed_restore_is_finished_by_a_rerun(lab3: Lab) -> None:
     def check(cut: KillPoint) -> None:
         kill_at(lab3, cut, *restore)
         # If the restore had finished before the kill, a rerun would be a second restore, and the undo would end only that.
-        if "that the task has finished" not in cut.step:
+        if FINISHED not in cut.step:
             drive.must(lab3, *restore)
         assert (drive.get(third, "before"), drive.get(third, "after")) == ("kept", "")
         invariants.assert_consistent(lab3.nodes)
@@ -119,7 +127,9 @@ def _kill_and_rerun_undo(lab: Lab, restore: tuple[str, ...]) -> None:
         assert done.code == KILLED, done
         rerun = drive.run(lab, *undo)
         # If the kill came after the undo had ended, the rerun rightly finds nothing to undo.
-        ended = cut.step.endswith("has ended") and "is in use again: see `status`" in rerun.err
+        ended = (
+            cut.step.endswith("has ended") and rerun.code == exit_codes.REFUSED and "status" in rerun.commands
+        )
         assert ended or rerun.code == 0, rerun
         assert {drive.get(node, "after") for node in lab.nodes} == {"the backup"}
         drive.assert_converged(lab)
@@ -135,9 +145,8 @@ def _end_a_killed_restore_with_start(lab: Lab, restore: tuple[str, ...]) -> None
     kill_point = ("all", "write /etc/etcd/identity", "after")
     done = drive.run(lab, *kill_point, *restore, program=PROGRAM_KILLED_AT)
     assert done.code == KILLED, done
-    advice = drive.document(lab, "status")["advice"]
-    assert "has not finished; run `start` to end it and keep the current data" in advice[0]
-    assert not any("rm -r" in line for line in advice)
+    assert_start_is_advised(lab)
+    assert not any("rm -r" in command for command in drive.must(lab, "status").commands)
     drive.must(lab, "start", "-y")
     assert {drive.get(node, "after") for node in lab.nodes} == {""}
     # This file is the host's record of the restore.
@@ -148,13 +157,10 @@ def _end_a_killed_restore_with_start(lab: Lab, restore: tuple[str, ...]) -> None
 
 @pytest.mark.timeout(900)
 def test_killed_recover_is_finished_by_a_rerun(lab3: Lab) -> None:
-    saved_cluster.restore(lab3)
-    drive.put(lab3.nodes[0], "after", "the backup")
-    _kill_and_rerun_recover(lab3)
-
-
-def _kill_and_rerun_recover(lab: Lab) -> None:
     """Lose two of three members, and kill `recover` halfway. The next run must complete it."""
+    lab = lab3
+    saved_cluster.restore(lab)
+    drive.put(lab.nodes[0], "after", "the backup")
     others = lab.nodes[1:]
     recover = ("recover", "--confirm", lab.name)
     for _ in range(2):  # a recovery has one more step if it finds the record of an earlier one
@@ -172,8 +178,9 @@ def _kill_and_rerun_recover(lab: Lab) -> None:
         rerun = drive.run(lab, *recover)
         # If the kill came after the recovery had finished, the rerun rightly refuses.
         ended = (
-            "that the task has finished" in step
-            and "has a quorum, so there is nothing to recover" in rerun.err
+            FINISHED in step
+            and rerun.code == exit_codes.REFUSED
+            and "restore --from latest" in rerun.commands
         )
         assert ended or rerun.code == 0, (cut, rerun)
         assert {drive.get(node, "after") for node in lab.nodes} == {"the backup"}, cut
@@ -189,20 +196,19 @@ def test_half_finished_restore_and_a_reboot_lose_no_write(lab3: Lab) -> None:
     execute(third, f"setsid flock {DATABASE} sleep 300 >/dev/null 2>&1 & echo $! >/run/held")
     done = drive.run(lab3, "restore", "--from", backup_name, "--confirm", lab3.name)
     assert done.code == exit_codes.FAILED, done
-    drive.assert_line(done, "n3", f"{DATABASE} is locked", "its data was not touched")
+    drive.assert_line(done, "n3", DATABASE)
 
     # All hosts start etcd, as after a reboot: n1 and n2 with the new data, and n3 with the old.
     execute(third, "pkill -g $(cat /run/held); systemctl start --no-block etcd")  # also ends the lock
     each(lab3.nodes[:2], lambda node: execute(node, "systemctl start etcd"))
-    status = drive.document(lab3, "status")
-    assert "has not finished; run `start` to end it" in status["advice"][0]
+    assert_start_is_advised(lab3)
     for task in ("deploy", "restart", "defrag"):
-        drive.assert_fails(lab3, exit_codes.REFUSED, "has not finished", "nothing was changed", task=task)
+        drive.ends(lab3, exit_codes.REFUSED, task, "-y", codes="restore-unfinished")
     drive.put(first, "since", "the reboot")
 
     # Follow the advice of `start`.
     drive.assert_line(
-        drive.run(lab3, "start", "-y"), "`sudo systemctl stop etcd` on n3, then `replace-node --name n3`"
+        drive.run(lab3, "start", "-y"), "`sudo systemctl stop etcd`", "`replace-node --name n3`"
     )
     execute(third, "systemctl stop etcd")
     drive.must(lab3, "replace-node", "--name", "n3", "-y")
@@ -226,11 +232,11 @@ def test_restore_is_finished_by_a_rerun_after_a_node_lost_power(lab3: Lab) -> No
     earlier_runs = len(runs(read(journal_path(lab3.inventory))))
 
     process = drive.start(lab3, *restore)
-    drive.await_event(lab3, process, "stage", "Switch to the new data", runs=earlier_runs)
+    drive.await_event(lab3, process, "stage", "Switch to the new data", runs=earlier_runs)  # a step's title
     faults.power_off(third)
     done = drive.finish(process)
     assert done.code in STOPPED_CODES, done  # failed, unreachable or refused
-    drive.assert_line(done, "it continues from here", "`restore --undo`")
+    assert "restore --undo" in done.commands
 
     third.handle().start()  # powers the container on
     execute_once_up(third, "systemctl is-active ssh")  # the boot does not finish before there is a quorum

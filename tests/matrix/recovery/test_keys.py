@@ -1,7 +1,6 @@
 """Restore some keys while the cluster serves, and let `usage` show what fills it."""
 
 import gzip
-import json
 import re
 import tarfile
 import zipfile
@@ -31,6 +30,8 @@ def test_deleted_keys_come_back_and_newer_writes_stay(lab3, auth):
         drive.put(node, key, "old")
     execute(node, "etcdctl.sh put --lease $(etcdctl.sh lease grant 600 | cut -d' ' -f2) /app/lock me")
     drive.must(lab3, "backup")
+    drive.put(node, "/other", "recent")
+    revision = drive.document(lab3, "usage")["revision"]
     execute(node, "etcdctl.sh del --prefix /")
     newer = {"/app/changed": "new", "/app/new": "new"}
     for key, value in newer.items():
@@ -40,10 +41,8 @@ def test_deleted_keys_come_back_and_newer_writes_stay(lab3, auth):
 
     # A dry run, and `--overwrite` without `--confirm`, change nothing.
     output = drive.must(lab3, *restore_app, "-n").out
-    # Missing are a, b and c. /app/lock is not counted, because it had a lease.
-    assert "missing: 3; with another value: 1; unchanged: 0; only in the cluster, and kept: 1" in output
-    assert "+/app/a\n" in output
-    assert list(drive.lines_with(output, "lease", "/app/lock"))
+    assert re.findall(r"^ *\+(/\S+)$", output, re.M) == ["/app/a", "/app/b", "/app/c"]
+    assert "/app/lock" in output  # a note names it: it had a lease, so it is left out
     assert all_keys(lab3) == newer
     assert drive.run(lab3, *restore_app, "--overwrite", "-y").code == exit_codes.USAGE  # not confirmed
 
@@ -53,26 +52,25 @@ def test_deleted_keys_come_back_and_newer_writes_stay(lab3, auth):
     assert drive.run(lab3, *kill_point, *forced, program=PROGRAM_KILLED_AT).code == KILLED
     assert all_keys(lab3) == {"/app/a": "old", "/app/b": "old", "/app/c": "old", **newer}
     # Without `--overwrite`, nothing is left to restore.
-    assert "nothing to do" in drive.must(lab3, *restore_app).out
+    assert drive.document(lab3, *restore_app)["stages"] == []
     drive.must(lab3, *forced)
 
     # A key also comes back from the cluster's own history.
-    output = drive.must(lab3, "restore", "--key", "/other", "-y").out
-    (revision,) = re.findall(r"restore keys from revision (\d+)", output)
-    old = dict.fromkeys(("/app/a", "/app/b", "/app/c", "/app/changed", "/other"), "old")
-    assert all_keys(lab3) == {**old, "/app/new": "new"}
+    drive.must(lab3, "restore", "--key", "/other", "-y")
+    old = dict.fromkeys(("/app/a", "/app/b", "/app/c", "/app/changed"), "old")
+    assert all_keys(lab3) == {**old, "/app/new": "new", "/other": "recent"}
     assert drive.pids(lab3) == pids
 
     # After a compaction, that revision is gone.
-    execute(node, 'etcdctl.sh compact "$1"', str(int(revision) + 1))
-    done = drive.run(lab3, "restore", "--revision", revision, "--key", "/other", "-y")
-    assert done.code == exit_codes.USAGE, done
-    drive.assert_line(done, "was compacted")
+    execute(node, 'etcdctl.sh compact "$1"', str(revision + 1))
+    refused = drive.ends(
+        lab3, exit_codes.USAGE, "restore", "--revision", str(revision), "--key", "/other", "-y"
+    )
+    assert str(revision) in refused.json()["error"].split()
     # The task then chooses the backup.
     execute(node, "etcdctl.sh del /other")
     drive.put(node, "/later", "new")
     execute(node, 'etcdctl.sh compact "$1"', str(drive.document(lab3, "usage")["revision"]))
-    assert f"restore keys from {lab3.name}-" in drive.must(lab3, "restore", "--key", "/other", "-n").out
     drive.must(lab3, "restore", "--key", "/other", "-y")
     assert all_keys(lab3)["/other"] == "old"
 
@@ -101,9 +99,9 @@ def test_a_restore_without_a_source_brings_back_all_or_exits_4(lab3):
     drive.put(node, "/orders/new", "new")
     loop("del /orders/$n", 13, 40)
     before = all_keys(lab3)
-    refused = drive.run(lab3, "restore", "--prefix", "/orders/", "-y", "-o", "json")
-    report = json.loads(refused.out)
-    assert (refused.code, report["error_code"]) == (exit_codes.REFUSED, "several-deletions")
+    report = drive.ends(
+        lab3, exit_codes.REFUSED, "restore", "--prefix", "/orders/", "-y", codes="several-deletions"
+    ).json()
     assert drive.run(lab3, *both, "--overwrite", "--confirm", lab3.name).code == exit_codes.USAGE
     assert all_keys(lab3) == before
     for command in report["hosts"].values():

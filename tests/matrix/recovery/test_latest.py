@@ -7,6 +7,7 @@ import pytest
 from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import drive
+from tests.matrix.recovery.numbered_keys import count_keys, write_keys
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -23,12 +24,6 @@ def test_latest_never_ends_well_with_other_data_than_the_latest(lab_factory, tmp
     drive.edit(lab, backup=f"{{to: [backups, {share}/etcd], schedule: 1d}}")
     drive.deploy(lab)
 
-    def write(first, last):
-        execute(node, 'for n in $(seq "$1" "$2"); do etcdctl.sh put "/key/$n" v; done', str(first), str(last))
-
-    def count_keys():
-        return execute(node, "etcdctl.sh get /key/ --prefix --keys-only").count("/key/")
-
     def refusal():
         before = drive.pids(lab)
         done = drive.run(lab, "restore", "--from", "latest", *confirm, "-o", "json")
@@ -36,9 +31,9 @@ def test_latest_never_ends_well_with_other_data_than_the_latest(lab_factory, tmp
         return done.json()["error_code"], re.findall("`restore --from ([^ `]+)", done.json()["hint"])
 
     # The timer has 25 keys more than the backup.
-    write(1, 19)
+    write_keys(node, 1, 19)
     good = drive.document(lab, "backup")["name"]
-    write(20, 44)
+    write_keys(node, 20, 44)
     execute(node, f"{RUN_TIMER}; {DELETE_ALL}; {RUN_TIMER}")
     code, (of_timer, stored) = refusal()
     assert (code, stored) == ("gives-up-writes", good)
@@ -46,10 +41,10 @@ def test_latest_never_ends_well_with_other_data_than_the_latest(lab_factory, tmp
     assert {of_timer: False, good: True}.items() <= {each["name"]: each["drilled"] for each in listed}.items()
     assert drive.document(lab, "status")["backups"] == listed
     drive.must(lab, "restore", "--from", of_timer, *confirm, "--allow", "unverified-backup")
-    assert count_keys() == 44
+    assert count_keys(node) == 44
 
     # The newest backup has garbage, and a restore passes it over.
-    write(45, 60)
+    write_keys(node, 45, 60)
     garbage = drive.document(lab, "backup")["name"]
     drive.must(lab, "restore", "--from", good, *confirm)
     assert refusal() == ("backup-passed-over", [good, garbage])
@@ -63,7 +58,7 @@ def test_latest_never_ends_well_with_other_data_than_the_latest(lab_factory, tmp
     # One plain deletion needs no flag, until cron has saved the empty cluster.
     execute(node, f"{DELETE_ALL}; {RUN_TIMER}")
     drive.must(lab, "restore", "--from", "latest", *confirm)
-    assert count_keys() == 19
+    assert count_keys(node) == 19
     execute(node, DELETE_ALL)
     drive.must(lab, "backup")
     assert refusal()[0] == "fewer-keys"

@@ -12,6 +12,7 @@ import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab, each
+from etcdctl_remote.features.recovery.revisions import RESTART
 from tests import exit_codes
 from tests.cluster import clients, drive, invariants, saved_cluster
 from tests.cluster.matrix import WRITE_PAUSE
@@ -42,7 +43,7 @@ def run_under_watchers(lab: Lab, *words: str) -> None:
         assert execute(node, COUNT_KILLS, since).strip() == "1", f"{node.name} was given its seven seconds"
         execute(node, AWAIT_COMPACTED, str(WATCHERS))
     invariants.assert_consistent(lab.nodes)
-    assert "restart" not in done.err
+    assert RESTART not in done.err  # the advice to restart all watchers
 
 
 def test_watchers_see_only_rising_revisions_across_restore_and_undo(
@@ -82,7 +83,6 @@ def test_undo_rebuilds_data_that_has_auth_on_and_no_user_of_ours(lab3: Lab) -> N
     drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name, "--allow", "lets-in")
     assert drive.get(third, "after") == ""
 
-    done = drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
-    assert "revisions go back" not in done.err
+    assert "revisions-go-back" not in drive.ends(lab3, 0, "restore", "--undo", "--confirm", lab3.name).codes
     output = execute(third, "etcdctl.sh --user root:secret get --print-value-only after")
     assert output.strip() == "the backup"
