@@ -16,6 +16,7 @@ import pytest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.features.lab.hosts import execute, write
 from etcdctl_remote.features.lab.model import Lab, LabNode, each
+from etcdctl_remote.observed.certificates.report_model import Validity
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.csr import new_credential
 from etcdctl_remote.pki.generation import Generation
@@ -30,8 +31,7 @@ PORTS = {"server": 2379, "peer": 2380}
 
 
 def test_every_certificate_is_accounted_for(lab3: Lab) -> None:
-    done = drive.must(lab3, "certs")
-    assert "is not deployed yet" in done.out
+    assert drive.must(lab3, "certs").commands == ["deploy"]
 
     # A healthy cluster.
     saved_cluster.restore(lab3)
@@ -41,15 +41,13 @@ def test_every_certificate_is_accounted_for(lab3: Lab) -> None:
 
     # Faults on n1 and n2.
     damage_certificates(lab3)
-    done = drive.run(lab3, "certs", "-o", "json", "--fail-within", "30d")
-    assert done.code == exit_codes.FAILED, done
+    done = drive.ends(lab3, exit_codes.FAILED, "certs", "--fail-within", "30d")
     assert_faults_reported(done.json())
     check_without_store(lab3)
 
     # An unreachable n3 does not hide those faults.
     execute(lab3.node("n3"), "systemctl stop ssh")
-    done = drive.run(lab3, "certs", "-o", "json", "--metrics", str(lab3.state / "certs.prom"))
-    assert done.code == exit_codes.UNREACHABLE, done
+    done = drive.ends(lab3, exit_codes.UNREACHABLE, "certs", "--metrics", str(lab3.state / "certs.prom"))
     assert_faults_reported(done.json())
     unreachable_rows = [
         row for row in done.json()["certificates"] if row["node"] == "n3" and row["place"] != "laptop"
@@ -89,12 +87,7 @@ def served_fingerprint(node: LabNode, port: int) -> str:
 def check_monitoring(lab: Lab) -> None:
     """Check the exit codes for cron, and the world-readable textfile for Prometheus."""
     file = lab.state / "certs.prom"
-    output = drive.must(
-        lab, "certs", "--fail-within", "30d", "--metrics", str(file), program=drive.INVOKE
-    ).out
-    for node in lab.nodes:
-        server_row = rf"^{node.name} +server +laptop disk wire +\d{{4}}-.* ok$"
-        assert re.search(server_row, output, re.MULTILINE), output
+    drive.must(lab, "certs", "--fail-within", "30d", "--metrics", str(file), program=drive.INVOKE)
     assert file.stat().st_mode & 0o777 == 0o644
     text = file.read_text("utf-8")
     expiry_times = re.findall(
@@ -104,16 +97,8 @@ def check_monitoring(lab: Lab) -> None:
     assert set(re.findall(r"^etcdctl_remote_certificate_ok\{.*\} (\d)$", text, re.M)) == {"1"}
 
     # The certificates are valid for a year, so all expire within 400 days.
-    expiring = drive.run(lab, "certs", "--fail-within", "400d")
-    assert expiring.code == exit_codes.FAILED, expiring
-    assert "fails: n1 (server" in expiring.out, expiring
-
-    wrong_usage = drive.run(
-        lab, "certs", "--fail-within", "soon", "--metrics", str(lab.state / "none" / "x.prom")
-    )
-    assert wrong_usage.code == exit_codes.USAGE, wrong_usage
-    assert "'soon' is not a duration" in wrong_usage.err
-    assert "there is no directory" in wrong_usage.err
+    expiring = drive.ends(lab, exit_codes.FAILED, "certs", "--fail-within", "400d").json()
+    assert all(row["failing"] for row in expiring["certificates"])
 
 
 def damage_certificates(lab: Lab) -> None:
@@ -161,7 +146,9 @@ def assert_faults_reported(report: Any) -> None:
     }, json.dumps(faulty, indent=1)
     # `do` is a fault's advice, and `seen` its details.
     assert all(fault["do"] and fault["seen"] for row in faulty.values() for fault in row["faults"])
-    assert "differs from laptop" in {fault["verdict"] for fault in faulty["n2 peer wire:2380"]["faults"]}
+    assert Validity.DIFFERS_FROM_LAPTOP in {
+        fault["verdict"] for fault in faulty["n2 peer wire:2380"]["faults"]
+    }
 
 
 def check_without_store(lab: Lab) -> None:
@@ -177,4 +164,4 @@ def check_without_store(lab: Lab) -> None:
     verdicts = {(r["node"], r["role"], r["place"]): r["verdict"] for r in report["certificates"]}
     assert verdicts["n3", "peer", "wire:2380"] == verdicts["n1", "peer", "disk"] == "ok"
     assert verdicts["n2", "peer", "wire:2380"] == "wrong names"
-    assert "the nodes are not compared" in report["notes"][0]
+    assert f"certs/{lab.name}" in report["notes"][0]

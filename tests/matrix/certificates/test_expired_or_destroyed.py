@@ -59,8 +59,7 @@ def expire_leaves(lab: Lab, cluster: ClusterSpec, store: Store) -> None:
 
 def fault_verdicts(lab: Lab) -> set[str]:
     """Run `certs` as a monitoring script would, and return the verdicts of its faults."""
-    done = drive.run(lab, "certs", "--fail-within", "1d", "-o", "json")
-    assert done.code == exit_codes.FAILED, done
+    done = drive.ends(lab, exit_codes.FAILED, "certs", "--fail-within", "1d")
     return {fault["verdict"] for row in done.json()["certificates"] for fault in row["faults"]}
 
 
@@ -77,10 +76,8 @@ def test_expired_leaves_are_renewed_without_restarting_running_members(lab3: Lab
     assert drive.run(lab3, "health").code == exit_codes.FAILED
     assert fault_verdicts(lab3) >= {"expired"}
 
-    done = drive.must(lab3, "rotate-certs", "-y")
-    drive.assert_line(done, "server certificate for n1", "expired on")
-    drive.assert_line(done, "n1, n2, n3", "are unhealthy")
-    drive.assert_line(done, "n2 was stopped", "not started")
+    drive.must(lab3, "rotate-certs", "-y")
+    assert drive.pids(lab3) == pids
 
     # Only the stopped member needs a start.
     drive.must(lab3, "start", "-y")
@@ -101,9 +98,7 @@ def test_expired_leaves_of_a_lost_store_get_new_cas_in_place(lab3, tmp_path, pro
     shutil.rmtree(store.root)
     pids = drive.pids(lab3)
 
-    drive.assert_line(
-        drive.must(lab3, "certs.restore", "--from-hosts"), "have expired", "`rotate-certs --ca`"
-    )
+    assert "rotate-certs --ca" in drive.must(lab3, "certs.restore", "--from-hosts").commands
     for flags in ((), ("--ca",)):
         refused = drive.run(lab3, "rotate-certs", *flags, "--confirm", lab3.name)
         assert refused.code == exit_codes.REFUSED, refused
@@ -132,33 +127,29 @@ def test_expired_ca_is_replaced_on_busy_hosts_after_confirming_the_cluster_name(
     while time.time() < expiry:
         time.sleep(0.5)
     assert fault_verdicts(lab3) >= {"expired"}
-    (advice,) = drive.document(lab3, "status")["advice"]
-    assert advice.startswith("the CA has expired")
-    assert "`rotate-certs`" in advice
+    status = drive.ends(lab3, 0, "status")
+    assert status.json()["advice_codes"] == ["certificate-expired"]
+    assert "rotate-certs" in status.commands
 
     # All members must restart together, so `-y` is not enough.
-    done = drive.run(lab3, "rotate-certs", "-y")
-    assert done.code == exit_codes.USAGE, done  # not confirmed
+    drive.ends(lab3, exit_codes.USAGE, "rotate-certs", "-y", codes="no-terminal")
     assert drive.pids(lab3) == pids
 
     # The inventory has edits that were never deployed: fatal ones, and then a version that no host has.
     deployed = lab3.inventory.read_text()
-    for edit, why in (
-        ({"service": "{SystemCallFilter: '~fdatasync'}"}, "would not start"),
-        ({"service": "{InaccessiblePaths: /etc/etcd/pki}"}, "cannot enter /etc/etcd/pki"),
-        ({"settings": "{quota-backend-bytes: 16777216}"}, "lacks --quota-backend-bytes=16777216"),
+    for edit in (
+        {"service": "{SystemCallFilter: '~fdatasync'}"},
+        {"service": "{InaccessiblePaths: /etc/etcd/pki}"},
+        {"settings": "{quota-backend-bytes: 16777216}"},
     ):
         drive.edit(lab3, **edit)
-        done = drive.run(lab3, "rotate-certs", "--confirm", lab3.name)
-        assert done.code == exit_codes.REFUSED, done
-        drive.assert_line(done, why)
+        drive.ends(lab3, exit_codes.REFUSED, "rotate-certs", "--confirm", lab3.name)
         assert drive.pids(lab3) == pids
         lab3.inventory.write_text(deployed)
     drive.edit(lab3, version="3.6.14")
 
     with faults.busy(lab3.nodes):
-        done = drive.must(lab3, "rotate-certs", "--confirm", lab3.name)
-    drive.assert_line(done, "all members restart together")
+        drive.ends(lab3, 0, "rotate-certs", "--confirm", lab3.name, codes="outage")
     lab3.inventory.write_text(deployed)
     drive.must(lab3, "health")
     assert drive.get(lab3.nodes[2], "before") == "1"
@@ -178,9 +169,8 @@ def test_missing_or_swapped_certificate_files_are_repaired(lab3: Lab) -> None:
     assert fault_verdicts(lab3) >= {"missing", "wrong key", "wrong names"}
 
     done = drive.must(lab3, "rotate-certs", "-y")
-    drive.assert_line(done, "n1", "server.key is missing")
-    drive.assert_line(done, "n2", "peer.key is not the one that was issued")
-    drive.assert_line(done, "n3", "server.crt is not the one that was issued")
+    for node, file in (("n1", "server.key"), ("n2", "peer.key"), ("n3", "server.crt")):
+        drive.assert_line(done, node, file)
     drive.must(lab3, "health")
     after = drive.certificates(lab3)
     # Only n3's wrong certificate was replaced. n1 and n2 lacked only keys.
@@ -207,7 +197,7 @@ def test_a_stopped_member_with_auth_gets_a_new_ca_and_no_undeployed_edit(lab_fac
     drive.edit(lab1, ports="{peer: 2390}")
     refused = drive.run(lab1, "rotate-certs", "--confirm", lab1.name)
     assert refused.code == exit_codes.REFUSED, refused
-    drive.assert_line(refused, "n1", "its unit has --initial-advertise-peer-urls=")
+    drive.assert_line(refused, "n1", "--initial-advertise-peer-urls=")
 
     lab1.inventory.write_text(deployed)
     drive.edit(lab1, auth="false")

@@ -4,6 +4,7 @@ With a command, the task pipes each request to it. With a folder, the task write
 somebody has put the certificates beside them. A *sealed* key is our own CA's key, encrypted with age.
 """
 
+import re
 import ssl
 from http.client import HTTPSConnection
 from pathlib import Path
@@ -12,6 +13,7 @@ import pyrage
 import pytest
 from cryptography import x509
 
+from etcdctl_remote.engine.rollout.plan_notes import ENCRYPTED_KEY_NOTE
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab, LabNode
 from tests import exit_codes
@@ -20,6 +22,8 @@ from tests.lab.fixture_types import NEWEST, Release
 from tests.unit.pki import openssl
 
 pytestmark = pytest.mark.cluster
+
+REQUESTS = {"n1-server.csr", "n1-peer.csr", "n1-client.csr"}
 
 
 @pytest.fixture
@@ -62,13 +66,10 @@ def test_cluster_runs_on_certificates_signed_by_an_external_command(
     drive.edit(lab, pki=external_pki(authority, peer_authority, extra_keys))
 
     # Nothing is signed before the operator agrees.
-    plan = drive.run(lab, "plan")
-    assert plan.code == exit_codes.CHANGES, plan
-    assert f"to be signed externally, by {commands[0]}: n1-server, n1-peer, n1-client" in plan.out
+    notes = "\n".join(drive.ends(lab, exit_codes.CHANGES, "plan").json()["notes"])
+    assert list(drive.lines_with(notes, str(commands[0]), "n1-server", "n1-peer", "n1-client"))
     assert not (tmp_path / "log").exists()  # the signing command logs each call there
-    unconfirmed = drive.run(lab, "deploy")
-    assert unconfirmed.code == exit_codes.USAGE, unconfirmed
-    assert "--yes" in unconfirmed.err, unconfirmed
+    drive.ends(lab, exit_codes.USAGE, "deploy", codes="no-terminal")
     assert not (tmp_path / "log").exists(), "nobody agreed"
     assert not (lab.state / "certs").exists()
 
@@ -113,14 +114,19 @@ def http_status_for_app(node: LabNode, folder: Path) -> int:
 
 def revoke_with_external_crl(lab: Lab, authority: openssl.CaFiles, folder: Path) -> None:
     """Revoke with a CRL from the issuing intermediate CA. Without that CRL, the task changes nothing."""
-    refused = drive.run(lab, "certs.revoke", "--name", "app", "-y", "--confirm", lab.name)
-    assert refused.code == exit_codes.REFUSED, refused
-    drive.assert_line(refused, "no revocation list can be signed", "nothing was changed")
-    drive.assert_line(refused, "give the new list with --crl FILE")
+    revoke = ("certs.revoke", "--name", "app", "-y", "--confirm", lab.name)
+    assert "--crl" in drive.ends(lab, exit_codes.REFUSED, *revoke).json()["hint"]
+    assert http_status_for_app(lab.nodes[0], folder / "app") == 200
     crl = openssl.revoke(authority, folder / "app" / "app.crt", folder)
-    done = drive.must(lab, "certs.revoke", "--name", "app", "--crl", str(crl), "-y", "--confirm", lab.name)
-    assert "every member rejects the revoked certificate" in done.out
+    drive.must(lab, *revoke, "--crl", str(crl))
+    with pytest.raises((ConnectionError, ssl.SSLError)):
+        http_status_for_app(lab.nodes[0], folder / "app")
     drive.assert_converged(lab)
+
+
+def awaited_requests(lab: Lab, *words: str) -> set[str]:
+    """Run a task that must stop to wait for signatures, and return the requests that it names."""
+    return set(drive.ends(lab, exit_codes.REFUSED, *words).json()["hosts"])
 
 
 def sign_pending_requests(lab: Lab, authority: openssl.CaFiles, peer_authority: openssl.CaFiles) -> None:
@@ -138,14 +144,7 @@ def test_deploy_waits_for_an_external_ca_to_sign_through_a_folder(
     drive.edit(lab, pki=external_pki(authority, peer_authority))
 
     # The first deploy only writes the requests. Once they are signed, the second one succeeds.
-    drive.assert_fails(
-        lab,
-        exit_codes.REFUSED,
-        "n1-peer.csr: CN etcd-peer-n1",
-        "n1-server.csr",
-        "n1-client.csr",
-        "NODE-KIND.crt",
-    )
+    assert awaited_requests(lab, "deploy", "-y") == REQUESTS
     assert execute(lab.nodes[0], "ls -d /etc/etcd /opt/etcd /var/lib/etcd 2>/dev/null || :") == ""
     sign_pending_requests(lab, authority, peer_authority)
     drive.deploy(lab)
@@ -155,9 +154,7 @@ def test_deploy_waits_for_an_external_ca_to_sign_through_a_folder(
     # A renewal waits in the same way.
     before = served_certificates(lab)
     pids = drive.pids(lab)
-    again = drive.run(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
-    assert again.code == exit_codes.REFUSED, again
-    drive.assert_line(again, "not signed yet: the existing n1-server.crt answers an earlier request")
+    assert awaited_requests(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name) == REQUESTS
     assert served_certificates(lab) == before
     sign_pending_requests(lab, authority, peer_authority)
     drive.must(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
@@ -175,13 +172,12 @@ def test_deploy_waits_for_an_external_ca_to_sign_through_a_folder(
 def check_application_is_not_locked_out(lab: Lab, programs: Path) -> None:
     """With `--confirm` alone, a CA replacement stops where the members trust both CAs, and a second run changes nothing."""
     replace_ca = ("rotate-certs", "--ca", "--confirm", lab.name)
-    paused = drive.run(lab, *replace_ca)
+    paused = drive.ends(lab, exit_codes.REFUSED, *replace_ca)
     with drive.assert_untouched(lab, but="/var/lib/etcd/member"):
-        again = drive.run(lab, *replace_ca)
+        again = drive.ends(lab, exit_codes.REFUSED, *replace_ca)
     for done in (paused, again):
-        assert done.code == exit_codes.REFUSED, done
-        drive.assert_line(done, "would lock out app")
-        assert "--allow locks-out" in done.err, done
+        assert re.search(r"\bapp\b", done.json()["error"]), done
+        assert "--allow locks-out" in done.json()["hint"], done
     assert authorities.etcdctl(programs, lab, lab.state / "app", "app", "put", "app", "2").strip() == "OK"
 
 
@@ -194,15 +190,10 @@ def switch_to_own_cas_and_back(lab: Lab, authority: openssl.CaFiles, peer_author
     drive.edit(lab, pki=external_pki(authority, peer_authority))
 
     planned = drive.must(lab, "rotate-certs", "--ca", "-n").out
-    assert "to be signed externally, from requests in" in planned
-    assert "the task then stops with exit code 4; when they are signed" in planned
+    assert f"certs/{lab.name}/requests" in planned
     assert "stand-in" not in planned  # the name of the temporary CA that signs a plan's placeholders
-    stopped = drive.run(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name)
-    assert stopped.code == exit_codes.REFUSED, stopped
-    drive.assert_line(
-        stopped, "3 of 3 certificates must be signed by the external CA", "before the task can continue"
-    )
-    assert "state 1 of 3" in drive.must(lab, "certs").out
+    assert awaited_requests(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name) == REQUESTS
+    assert "ca-replacement-unfinished" in drive.document(lab, "status")["advice_codes"]
     sign_pending_requests(lab, authority, peer_authority)
     drive.must(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name)
     assert issuers(lab) == external_issuers
@@ -215,10 +206,7 @@ def issue_application_certificate(
     """Issue an application's certificate: the request waits in the folder, and once it is signed, members accept it."""
     out = lab.state / "app"
     issue = ("certs.issue", "--name", "app", "--out", str(out))
-    waiting = drive.run(lab, *issue)
-    assert waiting.code == exit_codes.REFUSED, waiting
-    drive.assert_line(waiting, "app-application.csr: CN app", "usages clientAuth")
-    drive.assert_line(waiting, "its chain in the same folder as app-application.crt", "run the task again")
+    assert awaited_requests(lab, *issue) == {"app-application.csr"}
     assert not out.exists()
     csr = lab.state / "certs" / lab.name / "requests" / "app-application.csr"
     assert openssl.openssl("req", "-verify", "-noout", "-subject", "-in", csr).strip().endswith(b"CN = app")
@@ -249,19 +237,17 @@ def test_encrypted_ca_keys_are_opened_only_to_sign_and_survive_a_backup(lab1: La
     drive.must(lab, "health")
     drive.assert_converged(lab)
     before = served_certificates(lab)
-    assert "the CA key is encrypted" in drive.must(lab, "rotate-certs", "--force", "-n").out
+    assert ENCRYPTED_KEY_NOTE in drive.document(lab, "rotate-certs", "--force", "-n")["notes"]
     # Without consent, each task asks for this flag before it tries to open the key.
     for consent_flag, *words in (
         ("--yes", "rotate-certs", "--force"),
         ("--confirm", "certs.revoke", "--name", "app"),
     ):
-        unconfirmed = drive.run(lab, *words)
-        assert unconfirmed.code == exit_codes.USAGE, unconfirmed
+        unconfirmed = drive.ends(lab, exit_codes.USAGE, *words, codes="no-terminal")
         assert consent_flag in unconfirmed.err, unconfirmed
-        assert "the CA key is encrypted" in unconfirmed.out + unconfirmed.err
-    done = drive.run(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
-    assert done.code == exit_codes.USAGE, done
-    assert f"the identity {identity} cannot be read" in done.err
+        assert ENCRYPTED_KEY_NOTE in unconfirmed.err
+    done = drive.ends(lab, exit_codes.USAGE, "rotate-certs", "--force", "-y", "--confirm", lab.name)
+    assert str(identity) in done.json()["error"]
     assert served_certificates(lab) == before
 
     # A store that was restored from its backup can sign again.

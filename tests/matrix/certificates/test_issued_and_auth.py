@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests import exit_codes
 from tests.cluster import authorities, drive, saved_cluster
 from tests.cluster import declared_clients as clients
+from tests.cluster.folders import assert_refused
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -20,16 +20,14 @@ def test_auth_locks_nobody_out_and_lets_nobody_in_by_surprise(lab3, tmp_path, pr
 
     # `batch` is not connected, but the store knows it.
     clients.declare(lab3, auth=True)
-    drive.assert_fails(lab3, exit_codes.REFUSED, "will be locked out: batch", "--allow locks-out")
+    assert "batch" in assert_refused(lab3, "locks-out", "deploy", "-y")["error"]
     assert batch_writes()
     drive.must(lab3, "deploy", *confirm, "--allow", "locks-out")
     assert not batch_writes()
 
     # The backup has auth off, and the inventory no longer turns it on.
     clients.declare(lab3, auth=None)
-    refused = drive.run(lab3, "restore", "--from", "latest", *confirm)
-    assert refused.code == exit_codes.REFUSED, refused
-    drive.assert_line(refused, "lets-in", "off in the backup")
+    assert_refused(lab3, "lets-in", "restore", "--from", "latest", *confirm)
     assert not batch_writes()
     drive.must(lab3, "restore", "--from", "latest", *confirm, "--allow", "lets-in")
     assert batch_writes()

@@ -27,9 +27,8 @@ def test_revocations_that_cannot_restart_still_refuse_new_connections(lab3, tmp_
     execute(lab3.node("n2"), f"iptables -w -I INPUT {REJECT_NEW_PEERS}")
     for name in ("second", "third"):
         assert authorities.can_write(programs("3.6.18"), lab3, tmp_path / name, name)
-        failed = drive.run(lab3, "certs.revoke", "--name", name, "-y")
-        assert failed.code == exit_codes.FAILED, failed
-        drive.assert_line(failed, "open connections still work")
+        failed = drive.ends(lab3, exit_codes.FAILED, "certs.revoke", "--name", name, "-y")
+        assert "deploy" in failed.commands
         assert not authorities.can_write(programs("3.6.18"), lab3, tmp_path / name, name)
     execute(lab3.node("n2"), f"iptables -w -D INPUT {REJECT_NEW_PEERS}")
     assert drive.pids(lab3) == pids

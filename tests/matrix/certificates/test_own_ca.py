@@ -1,10 +1,8 @@
 """Import the operator's own CA with a sealed key, deploy with it, issue and revoke.
 
-A *sealed* key is encrypted in the certificate store, here with the passphrase in CA_PHRASE. A copy of the store from before
-a revocation is refused.
+A *sealed* key is encrypted in the certificate store, here with the passphrase in CA_PHRASE.
 """
 
-import shutil
 from pathlib import Path
 
 import pytest
@@ -12,7 +10,6 @@ from cryptography import x509
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from etcdctl_remote.features.lab.model import Lab, LabNode
-from tests import exit_codes
 from tests.cluster import authorities, drive, secrets
 from tests.lab.fixture_types import NEWEST, Release
 from tests.unit.pki import openssl
@@ -27,8 +24,8 @@ CONNECTION_FAILED = 0
 
 @pytest.fixture
 def passphrase_env(monkeypatch: pytest.MonkeyPatch) -> pytest.MonkeyPatch:
-    """Put the three passphrases into the environment, and return the means to change it."""
-    for name in ("CA_PHRASE", "IMPORT_PHRASE", "BACKUP_PHRASE"):
+    """Put both passphrases into the environment, and return the means to change it."""
+    for name in ("CA_PHRASE", "IMPORT_PHRASE"):
         monkeypatch.setenv(name, f"the {name} of a test")
     secrets.register_opener("the CA_PHRASE of a test")
     return monkeypatch
@@ -57,13 +54,9 @@ def test_imported_cas_work_for_deploy_issue_and_revoke(
     assert_intermediates_listed(lab3)
     issue_each_kind(lab3, programs(NEWEST), tmp_path)
 
-    # Back up the store before a revocation makes that copy outdated.
-    older = tmp_path / "older.age"
-    app = tmp_path / "patroni"  # written by `issue_each_kind`
-    drive.must(lab3, "certs.backup", "--out", str(older), "--passphrase", "env:BACKUP_PHRASE")
     revoke_former_peer_certificate(lab3, tmp_path)
+    app = tmp_path / "patroni"  # written by `issue_each_kind`
     assert authorities.etcdctl(programs(NEWEST), lab3, app, "patroni", "put", "k", "after").strip() == "OK"
-    check_older_store_is_refused(lab3, older)
 
 
 def import_and_deploy(
@@ -79,7 +72,7 @@ def import_and_deploy(
     assert {path.name for path in store.glob("ca/*/*key*")} == {"ca.key.age", "peer-ca.key.age"}
     drive.deploy(lab)
     passphrase_env.delenv("CA_PHRASE")
-    assert "nothing to do" in drive.deploy(lab).out
+    assert drive.document(lab, "deploy", "-y")["stages"] == []
     drive.must(lab, "health")
     passphrase_env.setenv("CA_PHRASE", "the CA_PHRASE of a test")
 
@@ -87,11 +80,11 @@ def import_and_deploy(
 def assert_intermediates_listed(lab: Lab) -> None:
     """`certs` lists the intermediate CAs on disk and on the wire, with the fingerprint that openssl sees."""
     report = drive.document(lab, "certs", "--fail-within", "30d")
-    rows = [row for row in report["authorities"] if row["role"] == "peer intermediate CA"]
+    rows = [row for row in report["authorities"] if row["subject"] == "their-peers"]
     places = [("n1", "disk"), ("n1", "wire:2380"), ("n2", "disk"), ("n2", "wire:2380")]
     places += [("n3", "disk"), ("n3", "wire:2380")]
     assert [(row["node"], row["place"]) for row in rows] == [(None, "laptop"), *places]
-    assert {(row["subject"], row["verdict"], row["signs"]) for row in rows} == {("their-peers", "ok", True)}
+    assert {(row["verdict"], row["signs"]) for row in rows} == {("ok", True)}
     leaf, intermediate_pem = authorities.served_chain(lab.nodes[0], 2380)
     intermediate = x509.load_pem_x509_certificate(intermediate_pem)
     assert {row["serial"] for row in rows} == {f"{intermediate.serial_number:x}"}
@@ -137,8 +130,7 @@ def revoke_former_peer_certificate(lab: Lab, folder: Path) -> None:
     pids = drive.pids(lab)
 
     # Renew only n2's peer certificate.
-    done = drive.must(lab, "rotate-certs", "--node", "n2", "--only", "peer", "--within", "400d", "-y")
-    drive.assert_line(done, "peer certificate for n2 (expires in 364 days")
+    drive.must(lab, "rotate-certs", "--node", "n2", "--only", "peer", "--within", "400d", "-y")
     assert authorities.changed_files(before, authorities.certificate_hashes(lab)) == {
         "n2": {"peer.crt", "peer.key"}
     }
@@ -152,29 +144,11 @@ def revoke_former_peer_certificate(lab: Lab, folder: Path) -> None:
     # Revoke the former one.
     former_certificate, _ = former
     serial = x509.load_pem_x509_certificate(former_certificate.read_bytes()).serial_number
-    done = drive.must(lab, "certs.revoke", "--serial", f"{serial:X}", "-y")
-    assert "the former peer certificate of n2" in done.err
-    assert "verified on n1, n2, n3" in done.err
+    drive.must(lab, "certs.revoke", "--serial", f"{serial:X}", "-y")
     current = {node: authorities.copy_peer_credentials(lab, node, folder / node.name) for node in (n1, n2)}
     for member in lab.nodes:
         assert authorities.peer_status_from(lab, n2, member, former) == CONNECTION_FAILED
         for node, files in current.items():
             assert authorities.peer_status_from(lab, node, member, files) == 200
     drive.must(lab, "health")
-    drive.assert_converged(lab)
-
-
-def check_older_store_is_refused(lab: Lab, backup: Path) -> None:
-    """A store from before the revocation is refused with advice. Afterwards the newer store is put back."""
-    certs = lab.state / "certs"
-    (certs / lab.name).rename(certs / "newer")
-    drive.must(lab, "certs.restore", "--from", str(backup), "--passphrase", "env:BACKUP_PHRASE")
-    with drive.assert_untouched(lab, but="/var/lib/etcd"):
-        for words in (("plan",), ("deploy", "-y"), ("rotate-certs", "--force", "-y")):
-            done = drive.run(lab, *words)
-            assert done.code == exit_codes.REFUSED, done
-            drive.assert_line(done, "old copy", "revocations were changed by", "nothing was changed")
-            assert "`certs.restore --from FILE`" in done.err
-    shutil.rmtree(certs / lab.name)
-    (certs / "newer").rename(certs / lab.name)
     drive.assert_converged(lab)

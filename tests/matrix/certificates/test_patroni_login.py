@@ -21,7 +21,7 @@ class Login(NamedTuple):
     keys: set[str]
     """Which of `username` and `password` Patroni's section has."""
     auth_unknown: bool
-    """Whether a note says that the task could not tell if auth is on."""
+    """Whether a note points to `status`, because the task could not tell if auth is on."""
 
 
 @pytest.mark.parametrize("version", archives.FOR_TESTS)
@@ -36,7 +36,7 @@ def test_patroni_section_has_a_login_only_while_auth_is_enabled(
     def login(*words: str) -> Login:
         document = drive.document(lab, *words)
         keys = set(yaml.safe_load(document["patroni"])["etcd3"]) & {"username", "password"}
-        return Login(keys, any("whether etcd's auth is on" in note for note in document["notes"]))
+        return Login(keys, any("`status`" in note for note in document["notes"]))
 
     drive.deploy(lab)
     assert login(*issue) == Login(set(), auth_unknown=False)

@@ -9,8 +9,10 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.features.lab.model import Lab
+from etcdctl_remote.pki.generation import State
 from tests import exit_codes
 from tests.cluster import authorities, drive, saved_cluster
+from tests.cluster.rotation_killed import rotation_phase
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -49,10 +51,7 @@ def check_older_store_is_refused(lab: Lab, backup: Path) -> None:
     drive.must(lab, "certs.restore", "--from", str(backup), "--passphrase", "env:BACKUP_PHRASE")
     with drive.assert_untouched(lab, but="/var/lib/etcd"):
         for words in (("deploy", "-y"), ("rotate-certs", "--force", "-y"), ("rotate-certs", "--ca", "-y")):
-            done = drive.run(lab, *words)
-            assert done.code == exit_codes.REFUSED, done
-            drive.assert_line(done, "old copy", "the CAs")
-            drive.assert_line(done, "replace it with the newer one")
+            drive.ends(lab, exit_codes.REFUSED, *words, codes="store-outdated")
     (certs / lab.name).rename(certs / "older")
     (certs / "newer").rename(certs / lab.name)
     drive.assert_converged(lab)
@@ -61,9 +60,7 @@ def check_older_store_is_refused(lab: Lab, backup: Path) -> None:
 def roll_back(lab: Lab, former_files: Files) -> None:
     """Undo the last phase of the replacement, which removed the old CA. That is a danger, and each member restarts once."""
     starts = drive.start_counts(lab)
-    refused = drive.run(lab, "rotate-certs", "--back", "-y")
-    assert refused.code == exit_codes.REFUSED, refused
-    drive.assert_line(refused, "lets-in", "the removed CA", "will be trusted again")
+    drive.ends(lab, exit_codes.REFUSED, "rotate-certs", "--back", "-y", codes="lets-in")
     assert peer_statuses(lab, former_files) == {0}
 
     drive.must(lab, "rotate-certs", "--back", "--confirm", lab.name, "--allow", "lets-in")
@@ -71,5 +68,4 @@ def roll_back(lab: Lab, former_files: Files) -> None:
     assert peer_statuses(lab, former_files) == {200}
     drive.must(lab, "health")
     drive.assert_converged(lab)
-    state = "a CA is being replaced (state 2 of 3, use new certificates)"
-    assert any(note.startswith(state) for note in drive.document(lab, "certs")["notes"])
+    assert rotation_phase(lab) is State.NEW_LEAVES

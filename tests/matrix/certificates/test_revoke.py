@@ -20,6 +20,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
+from etcdctl_remote.features.certificates.revoke import DRIFT
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab, LabNode
 from tests import exit_codes
@@ -97,10 +98,7 @@ def test_revoked_application_is_refused_and_other_clients_are_not(
     older = shutil.copytree(store_path(lab3), tmp_path / "older", symlinks=True)
     before = drive.pids(lab3)
     with traffic(lab3, lab3.nodes[0]) as writes:
-        done = drive.must(lab3, "certs.revoke", "--name", "app", "-y")
-    drive.assert_line(done, "every member restarts")
-    assert "verified on n1, n2, n3" in done.err
-    assert "every member rejects the revoked certificate" in done.out
+        drive.must(lab3, "certs.revoke", "--name", "app", "-y")
     assert writes.acknowledged > 10
     assert all_restarted(lab3, before)
     assert members_accept(lab3, release, app) == {False}
@@ -126,8 +124,7 @@ def revoke_by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None
     other = operator.replace("operator.", "other.")
     with open_connection(lab3.nodes[1], out, "other") as connection:
         assert members_accept(lab3, release, other) == {True}
-        done = drive.must(lab3, "certs.revoke", "--serial", f"{serial:X}", "-y")
-        drive.assert_line(done, "temporary certificate with the same serial")
+        drive.must(lab3, "certs.revoke", "--serial", f"{serial:X}", "-y")
         with pytest.raises((ConnectionError, ssl.SSLError)):
             version_status(connection)
     assert all_restarted(lab3, before)
@@ -136,15 +133,9 @@ def revoke_by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None
 
     # A serial that the store does not know needs `--allow`.
     revoke_unknown = ("certs.revoke", "--serial", f"serial={UNKNOWN_SERIAL}", "--confirm", lab3.name)
-    refused = drive.run(lab3, *revoke_unknown)
-    assert refused.code == exit_codes.REFUSED, refused
-    drive.assert_line(refused, "unknown-serial: ", "no certificate with this serial is known")
-    drive.assert_line(refused, f"to confirm, give --confirm {lab3.name} --allow unknown-serial")
+    drive.ends(lab3, exit_codes.REFUSED, *revoke_unknown, codes="unknown-serial")
     before = drive.pids(lab3)
-    done = drive.must(lab3, *revoke_unknown, "--allow", "unknown-serial")
-    drive.assert_line(done, "temporary certificate with the same serial")
-    assert "verified on n1, n2, n3" in done.err
-    assert "also includes the changes of `deploy`" not in done.out + done.err
+    assert DRIFT not in drive.document(lab3, *revoke_unknown, "--allow", "unknown-serial")["notes"]
     assert all_restarted(lab3, before)
     for node in lab3.nodes:
         mode = execute(node, 'stat -Lc "%a %U" "$1"', f"{drive.PKI}/ca.crl").split()
@@ -159,30 +150,23 @@ def repair_older_store(lab3: Lab, older: Path) -> None:
     """A store from before all revocations is refused. A node's revocation lists repair it, without a change on any node."""
     shutil.rmtree(store_path(lab3))
     older.rename(store_path(lab3))
-    refused = drive.run(lab3, "plan")
-    assert refused.code == exit_codes.REFUSED, refused
-    drive.assert_line(refused, "old copy", "revocations were changed by")
+    drive.ends(lab3, exit_codes.REFUSED, "plan", codes="store-outdated")
 
     lists = [lab3.state / name for name in ("ca.crl", "peer-ca.crl")]
     for path in lists:
         path.write_bytes(base64.b64decode(execute(lab3.nodes[0], 'base64 "$1"', f"{drive.PKI}/{path.name}")))
     crl_paths = ",".join(map(str, lists))
     with drive.assert_untouched(lab3, but="/var/lib/etcd"):
-        done = drive.must(lab3, "certs.revoke", "--serial", UNKNOWN_SERIAL, "--crl", crl_paths, "-y")
-    drive.assert_line(done, "only imported into the certificate store")
-    drive.assert_line(done, "verified on n1, n2, n3")
+        drive.must(lab3, "certs.revoke", "--serial", UNKNOWN_SERIAL, "--crl", crl_paths, "-y")
     drive.assert_converged(lab3)
 
 
 def check_repeated_and_refused_revocations(lab3: Lab) -> None:
-    """Revoking again only verifies the revocation, and a certificate that a node uses cannot be revoked."""
-    again = drive.must(lab3, "certs.revoke", "--name", "app", "-y")
-    assert "nothing to do" in again.out
-    assert "verified on n1, n2, n3" in again.err
+    """Revoking again changes nothing, and a certificate that a node uses cannot be revoked."""
+    assert drive.document(lab3, "certs.revoke", "--name", "app", "-y")["stages"] == []
     node_serial = drive.certificates(lab3)["n2/etcdctl"]
-    refused = drive.run(lab3, "certs.revoke", "--serial", f"{node_serial:x}", "-y")
-    assert refused.code == exit_codes.REFUSED, refused
-    assert "would lock that node out" in refused.err, refused
+    refused = drive.ends(lab3, exit_codes.REFUSED, "certs.revoke", "--serial", f"{node_serial:x}", "-y")
+    assert "rotate-certs --node n2 --force" in refused.commands
 
 
 def test_etcd_3_4_refuses_a_revoked_certificate(
