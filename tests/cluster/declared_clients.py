@@ -38,6 +38,15 @@ def auth_state(node):
     return status.get("enabled", False), status.get("authRevision", 0)
 
 
+def run_with_canary(lab, *words):
+    """Run a task whose test writes must all be acknowledged and read back."""
+    done = drive.ends(lab, 0, *words)
+    canary = done.json()["canary"]
+    assert canary["acknowledged"] > 0, done
+    assert canary["lost"] == 0, done
+    return done
+
+
 def assert_canary_ran(done):
     assert " writes acknowledged, none lost" in done.out, done
 

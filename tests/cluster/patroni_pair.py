@@ -17,6 +17,8 @@ from tests.ports import free_port
 from . import declared_clients, drive, postgres
 from .postgres import USER, Postgres
 
+SCOPE = "/service/sql/"
+"""The prefix of Patroni's keys, in the default namespace. Messages about Patroni name it."""
 # Only their owner can read the files delivered to this computer, so Patroni gets a copy.
 _RELOAD = """cd {base} && cp delivered/current/* given/ && sed -i s,delivered/current,given, given/patroni.yml &&
 chown -R postgres given && for file in pg?/pid; do [ ! -f "$file" ] || kill -s HUP "$(cat "$file")"; done"""
@@ -117,6 +119,11 @@ class Pair:
         self.until(lambda: member.log.count(leads) > led + 1, seconds=45)
         assert (self.primaries, member.ask(question)) == ([primary], before), self.log
         assert other.log.count("promoted self") == promotions, self.log
+
+    def assert_resumed(self, done, primary):
+        """Assert that a task has ended a pause, which it reports with the primary's name."""
+        drive.assert_line(done, SCOPE, primary)
+        assert not self.config.get("pause")
 
     def start(self, name):
         member = self.members[name]

@@ -3,10 +3,9 @@
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
-from tests import exit_codes
 from tests.cluster import declared_clients as clients
 from tests.cluster import drive
-from tests.cluster.folders import run_with_confirm
+from tests.cluster.folders import assert_refused, run_with_confirm
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -17,21 +16,15 @@ def can_write(lab, key="/app/a"):
     return clients.ask(lab, lab.nodes[0], "app", "--command-timeout=3s", "put", key, "1") == "OK"
 
 
-def assert_needs(lab, code):
-    refused = drive.run(lab, "deploy", "--confirm", lab.name)
-    assert refused.code == exit_codes.REFUSED, refused
-    assert f"--allow {code}" in refused.err
-
-
 def test_only_deploy_lets_a_revoked_client_in_again(lab_factory):
     lab = lab_factory(nodes=1)
     clients.declare(lab, app=APP)
     drive.deploy(lab)
-    assert "Only `deploy` gives app" in run_with_confirm(lab, "certs.revoke", "--name", "app").out
+    assert "deploy" in run_with_confirm(lab, "certs.revoke", "--name", "app").commands
 
     cron = drive.must(lab, "rotate-certs", "--if-needed", "-y")
     assert cron.out + cron.err == ""
-    assert_needs(lab, "lets-in")
+    assert_refused(lab, "lets-in", "deploy", "--confirm", lab.name)
     assert not can_write(lab)
 
     run_with_confirm(lab, "deploy", "--allow", "lets-in")
@@ -42,17 +35,15 @@ def test_a_prefix_is_refused_until_the_inventory_says_whether_auth_is_on(lab_fac
     lab = lab_factory(nodes=1)
     limited = {**APP, "prefix": "/app/"}
 
-    def assert_refused():
+    def assert_limit_is_refused():
         clients.declare(lab, app=limited)
-        refused = drive.run(lab, "deploy", "-y")
-        assert refused.code == exit_codes.REFUSED, refused
-        drive.assert_line(refused, "app can read and write all keys")
+        assert_refused(lab, "limits-need-auth", "deploy", "-y")
 
-    assert_refused()  # the cluster is new
+    assert_limit_is_refused()  # the cluster is new
     clients.declare(lab, auth=False, app=limited)
     drive.deploy(lab)
     assert can_write(lab, "/other")
-    assert_refused()
+    assert_limit_is_refused()
     assert "limits-need-auth" in drive.document(lab, "status")["advice_codes"]
 
     clients.declare(lab, auth=True, app=limited)
@@ -66,7 +57,7 @@ def test_a_deleted_client_loses_its_access_without_auth(lab_factory):
     clients.declare(lab, app=APP)
     drive.deploy(lab)
     clients.declare(lab)
-    assert_needs(lab, "locks-out")
+    assert_refused(lab, "locks-out", "deploy", "--confirm", lab.name)
     assert can_write(lab)
 
     run_with_confirm(lab, "deploy", "--allow", "locks-out")
@@ -101,7 +92,7 @@ def test_only_deploy_applies_an_edit_and_what_it_takes_away_is_gone(lab3):
     assert [user for user in clients.users(n1) if user.startswith("app")] == ["app@3"]
 
     declare(["n1"], task=job)
-    assert_needs(lab3, "locks-out")
+    assert_refused(lab3, "locks-out", "deploy", "--confirm", lab3.name)
     run_with_confirm(lab3, "deploy", "--allow", "locks-out")
     assert (writes(n3, "job"), writes(n3, "task")) == (False, True)
     assert "keys-still-work" not in drive.document(lab3, "status")["advice_codes"]

@@ -4,15 +4,17 @@ The applications are Patroni, Kubernetes' API server and Prometheus, all on n6. 
 Debian's. Only what a plan advises is done by hand.
 """
 
+import re
 import time
 
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import each
-from tests import exit_codes
 from tests.cluster import applications, drive
 from tests.cluster import declared_clients as clients
+from tests.cluster.folders import assert_refused
+from tests.cluster.patroni_pair import SCOPE
 from tests.lab import faults
 from tests.reporting import SUMMARY_LINE
 from tests.waiting import until
@@ -41,11 +43,11 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
         drive.deploy(lab)
         applications.start(lab, host)
 
-        def task(*words, before=lambda: None):
+        def task(*words, before=lambda: None, run=drive.must):
             """Call `before`, run a task, and assert that the applications still work."""
             since = time.time()
             before()
-            done = drive.must(lab, *words)
+            done = run(lab, *words)
             gap = applications.assert_working(host, words[0], since)
             command = " ".join(word for word in words if word != lab.name)
             record_property(
@@ -65,9 +67,8 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
 
         task("rotate-certs", "--force", "-y")
         task("rotate-certs", "--ca", "-y")
-        restarted = task("restart", "-y")
-        clients.assert_canary_ran(restarted)
-        assert ("is resumed" in restarted.err) is (not newest)
+        restarted = task("restart", "-y", run=clients.run_with_canary)
+        assert (SCOPE in restarted.err) is (not newest)  # only for etcd 3.4 is Patroni paused
         task("upgrade", "--to", new_version, *confirm, *(() if newest else ("--allow", "known-bugs")))
         drive.must(lab, "backup")
 
@@ -75,10 +76,7 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
         drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
         if patroni_version == "patroni 3.0.2":
             # A new member gets a user in etcd, which invalidates all tokens. This Patroni keeps using its old one.
-            refused = drive.run(lab, "add-node", "-y")
-            assert refused.code == exit_codes.REFUSED, refused
-            assert "demotes its primary" in refused.err, refused
-            assert "--allow locks-out" in refused.err, refused
+            assert "#2911" in assert_refused(lab, "locks-out", "add-node", "-y")["error"]  # Patroni's issue
             drive.list_only_nodes(lab, "n1", "n2", "n3")
             members = lab.nodes[:3]
         else:
@@ -88,16 +86,15 @@ def test_applications_last_through_every_task(lab_factory, release, record_prope
             members = [lab.node(name) for name in ("n1", "n2", "n4", "n5")]
 
         # Restore and recover.
-        drive.assert_line(
-            task("restore", "--from", "latest", *confirm), "is paused before the first member stops"
-        )
+        assert SCOPE in task("restore", "--from", "latest", *confirm).err
         applications.enable_failsafe_mode(host)
         task("recover", *confirm, before=lambda: lose_between_cycles(host, members[-2:]))
 
         if newest:
             task("rotate-certs", "--passwords", "-y")
         else:
-            assert "will demote its primary" in drive.must(lab, "upgrade", "--to", "3.5.37", "-n").out
+            # The plan names an issue of Patroni that this version of etcd would bring out.
+            assert re.search("#3573|#3525", drive.must(lab, "upgrade", "--to", "3.5.37", "-n").out)
 
         drive.assert_converged(lab)
         # Prometheus scrapes exactly the present members.

@@ -9,6 +9,7 @@ import shutil
 
 import pytest
 
+from etcdctl_remote.engine.tokens import AT_REBUILD
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import each
 from tests import exit_codes
@@ -36,17 +37,17 @@ def test_auth_waits_for_undeclared_clients_and_can_be_turned_off_again(lab3):
     execute(n1, "etcdctl.sh user add theirs:secret")
     execute(n2, "systemd-run -q -u etcd-watcher /usr/local/bin/etcdctl.sh watch x")
     clients.declare(lab3, auth=True, **DECLARED)
-    until(lambda: f"{n2.address} is connected" in drive.run(lab3, "plan").out)
+    until(lambda: n2.address in str(drive.ends(lab3, exit_codes.CHANGES, "plan").json()["dangers"]))
     assert_refused(lab3, "locks-out", "deploy", "--confirm", lab3.name)
     done = drive.must(lab3, "deploy", "--confirm", lab3.name, "--allow", "locks-out")
-    assert "did not create stay as they are: theirs" in done.err
+    assert "theirs" in done.err
     auth_is_on, auth_revision = clients.auth_state(n1)
     assert auth_is_on
     assert "jwt" in execute(n1, "systemctl cat etcd")  # etcd issues JWTs, and not its simple tokens
 
     # Every task works with auth.
-    assert "nothing to do" in drive.deploy(lab3).out
-    clients.assert_canary_ran(drive.must(lab3, "restart", "-y"))
+    assert drive.document(lab3, "deploy", "-y")["stages"] == []
+    clients.run_with_canary(lab3, "restart", "-y")
     for words in (
         ("defrag", "-y"),
         ("move-leader", "-y"),
@@ -128,10 +129,8 @@ def test_tasks_create_the_users_that_auth_by_hand_lacks(lab_factory, version):
     drive.deploy(lab)
     drive.must(lab, "backup")
     clients.enable_by_hand(lab)
-    done = drive.must(lab, "restart", "-y")
-    clients.assert_canary_ran(done)
-    drive.assert_line(done, "simple tokens", "`auth: true`")
-    assert "off in the backup" in drive.must(lab, "restore", "--from", "latest", "-n").out
+    assert "auth: true" in clients.run_with_canary(lab, "restart", "-y").commands  # against simple tokens
+    drive.ends(lab, 0, "restore", "--from", "latest", "-n", codes="lets-in")
     drive.must(lab, "backup")
 
     # A new member gets its user, also in data from before it joined.
@@ -139,8 +138,8 @@ def test_tasks_create_the_users_that_auth_by_hand_lacks(lab_factory, version):
     drive.must(lab, "replace-node", "--name", "n3", "--with", "n4", "-y")
     assert clients.users(n1) == ["etcdctl-n1", "etcdctl-n2", "etcdctl-n4", "root"]
     restore = ("restore", "--from", "latest", *confirm)
-    assert "simple tokens" in assert_refused(lab, "locks-out", *restore)["error"]
-    drive.assert_line(drive.must(lab, *restore, "--allow", "locks-out"), "simple tokens", "read-only")
+    assert AT_REBUILD in assert_refused(lab, "locks-out", *restore)["error"]
+    drive.must(lab, *restore, "--allow", "locks-out")
     assert clients.users(lab.node("n4")) == ["etcdctl-n1", "etcdctl-n2", "etcdctl-n4", "root"]
     drive.assert_converged(lab)
 
@@ -152,8 +151,7 @@ def test_without_the_cas_key_the_commands_are_printed(lab_factory):
     clients.enable_by_hand(lab)
     for key in lab.state.glob("certs/*/ca/*/*.key"):
         key.unlink()
-    done = drive.run(lab, "backup")
-    assert done.code == exit_codes.REFUSED, done
+    done = drive.ends(lab, exit_codes.REFUSED, "backup")
     assert "--user root user add etcdctl-n1 --no-password" in done.err, done
     for words in ("add etcdctl-n1 --no-password", "grant-role etcdctl-n1 root"):
         execute(lab.nodes[0], f"etcdctl.sh --user root:secret user {words}")
@@ -176,9 +174,7 @@ def test_an_old_store_never_takes_a_password_away(lab_factory, tmp_path):
     assert drive.run(lab, "rotate-certs", "--passwords", "-y", env=env).code == 0
     shutil.copy(tmp_path / "passwords.key.age", store)  # the store has the old passwords again
     # The task fails instead of delivering an old password, so the client keeps working. `deploy` then resolves it.
-    done = drive.run(lab, "rotate-certs", "-y", env=env)
-    assert done.code == exit_codes.FAILED, done
-    assert "does not accept its password" in done.err, done
+    assert "deploy" in drive.ends(lab, exit_codes.FAILED, "rotate-certs", "-y", env=env).commands
     assert clients.ask(lab, node, "pg", "put", "/service/a", "1") == "OK"
     assert drive.run(lab, "deploy", *confirm, env=env).code == 0
     assert clients.ask(lab, node, "pg", "put", "/service/a", "2") == "OK"
@@ -195,10 +191,9 @@ def test_after_a_failed_reload_the_printed_task_finishes_auth_and_new_passwords(
     # The reload fails while auth is turned on.
     clients.declare(lab, auth=True, **declared)
     execute(node, "touch /run/etcd-broken")
-    done = drive.run(lab, "deploy", *confirm)
-    assert done.code == exit_codes.FAILED, done
-    assert "auth is STILL OFF" in done.err, done
-    assert "run `deploy`" in done.err, done
+    assert "deploy" in drive.ends(lab, exit_codes.FAILED, "deploy", *confirm).commands
+    auth_is_on, _ = clients.auth_state(node)
+    assert not auth_is_on
     execute(node, "rm /run/etcd-broken")
     drive.deploy(lab)
     auth_is_on, _ = clients.auth_state(node)

@@ -7,6 +7,7 @@ was given. Messages name a client on a host as CLIENT@HOST.
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.observed.certificates.report_model import Validity
 from tests import exit_codes
 from tests.cluster import declared_clients as clients
 from tests.cluster import drive
@@ -41,7 +42,7 @@ def test_a_failed_reload_stops_only_that_client_and_is_repeated_by_the_next_run(
         typo={"hosts": ["n1"], "group": "no-such-group"},
     )
     deployed = drive.run(lab3, "deploy", "--confirm", lab3.name)
-    assert "typo@n1 is left out: there is no group no-such-group" in deployed.err
+    drive.assert_line(deployed, "typo@n1", "no-such-group")
     assert reload_counts(n2, n3) == [0, 0]  # a client's first files need no reload
 
     execute(n1, "groupadd no-such-group")
@@ -51,11 +52,11 @@ def test_a_failed_reload_stops_only_that_client_and_is_repeated_by_the_next_run(
     # The reload failed on host a, so host b was not reloaded.
     assert rotation.code == exit_codes.FAILED, rotation
     assert reload_counts(n2, n3) == [1, 0], rotation
-    drive.assert_line(rotation, "web@a", "`clients.web.reload` failed")
+    drive.assert_line(rotation, "web@a", "clients.web.reload")
     assert (lab3.state / "copied.crt").read_text().startswith("-----BEGIN CERTIFICATE")
     assert verdicts_on_disk(lab3) == {
         "web disk@a": "not loaded",
-        "web disk@b": "differs from laptop",
+        "web disk@b": Validity.DIFFERS_FROM_LAPTOP,
         "local disk@laptop": "ok",
         "typo disk@n1": "ok",
     }
@@ -79,12 +80,10 @@ def test_a_new_ca_waits_for_a_host_that_is_away(lab_factory):
     old_issuer = drive.served_certificate(n1, port=2379).issuer
 
     execute(away, "systemctl stop ssh")
-    done = drive.run(lab, "rotate-certs", "--ca", "-y")
-    assert done.code == exit_codes.FAILED, done
+    done = drive.ends(lab, exit_codes.FAILED, "rotate-certs", "--ca", "-y")
+    assert list(done.json()["hosts"]) == ["app@db"]
     assert drive.served_certificate(n1, port=2379).issuer == old_issuer, done
-    drive.assert_line(done, "paused after state 1 of 3")
     assert reload_counts(n1) == [1]
-    assert "app@db" in done.err
     assert clients.ask(lab, n1, "app", "put", "a", "1") == "OK"
 
     execute(away, "systemctl start ssh")

@@ -17,17 +17,13 @@ def test_the_last_old_endpoint_stays_until_the_client_is_reloaded(lab3):
     drive.deploy(lab3)
     drive.edit(lab3, ports="{client: 2479}")
     # The new port changes every endpoint, and the client has no `reload` to learn that.
-    upgrade = drive.run(lab3, "upgrade", "--to", "3.7.5", "-n")
-    assert upgrade.code == exit_codes.REFUSED, upgrade
-    assert "has new client endpoints" in upgrade.err, upgrade
-    drive.assert_fails(lab3, exit_codes.REFUSED, "app knows no endpoint that stays", "--allow locks-out")
+    assert "deploy" in drive.ends(lab3, exit_codes.REFUSED, "upgrade", "--to", "3.7.5", "-n").commands
+    drive.ends(lab3, exit_codes.REFUSED, "deploy", "-y", codes="locks-out")
 
     # Now it has a `reload`, which fails until the file exists. A second run gets no further than the first.
     clients.declare(lab3, app={"hosts": ["n1"], "reload": "test -e /run/may-reload"})
     for _ in range(2):
-        stopped = drive.run(lab3, "deploy", "-y")
-        assert stopped.code == exit_codes.FAILED, stopped
-        assert "keeps its endpoint" in stopped.err, stopped
+        assert list(drive.ends(lab3, exit_codes.FAILED, "deploy", "-y").json()["hosts"]) == ["app@n1"]
         # One member still has the old port, because the client's reload has failed.
         assert sum(bool(execute(node, "ss -Hltn sport = :2379")) for node in lab3.nodes) == 1
 

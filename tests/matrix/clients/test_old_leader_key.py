@@ -15,7 +15,6 @@ from tests.cluster import damaged_value, drive, saved_cluster
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 SCOPE = "/service/sql/"
-HARM = "would promote pg1, although pg2 has been the primary since"
 
 
 def write_leader(lab, name):
@@ -39,7 +38,7 @@ def test_undo_of_a_destroy_is_refused_and_the_advised_restore_has_no_leader_key(
 
     done = drive.run(lab3, "destroy", "--undo", "--date", date, *confirm)
     assert done.code == exit_codes.REFUSED, done
-    assert HARM in done.err, done
+    drive.assert_line(done, SCOPE, "pg1", "pg2")
 
     (copy,) = re.findall(r"`restore --from (n\d:\S+)`", done.err)
     drive.must(lab3, "restore", "--from", copy, *confirm, "--allow", "unverified-backup")
@@ -62,4 +61,4 @@ def test_undo_by_renames_is_refused_while_etcd_is_down(lab3):
 
     done = drive.run(lab3, "restore", "--undo", *confirm)
     assert done.code == exit_codes.REFUSED, done
-    assert HARM in done.err, done
+    drive.assert_line(done, SCOPE, "pg1", "pg2")

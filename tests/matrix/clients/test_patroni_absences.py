@@ -41,9 +41,9 @@ def test_patroni_is_resumed_although_the_host_of_another_client_is_down(lab_fact
         drive.must(lab, "backup")
         faults.power_off(host)
         with pair.keeping("pg1", running=False):
-            done = drive.run(lab, *RESTORE, "--confirm", lab.name)
-        assert done.code == exit_codes.FAILED, done
-        drive.assert_line(done, "has finished, and its data is in use")
+            done = drive.ends(lab, exit_codes.FAILED, *RESTORE, "--confirm", lab.name)
+        assert done.json()["incomplete"], done
+        assert execute(lab.nodes[0], "cat /etc/etcd/before-restore").split().count("done") == 1
         assert not recorded_pauses(lab)
 
         faults.power_on(host)
@@ -62,7 +62,7 @@ def test_an_outdated_folder_shows_the_pause_of_a_killed_restore(lab_factory, pro
         with pair.keeping("pg1", running=False):
             words = (*RESTORE, "--confirm", lab.name)
             # Kill the run once all hosts have done this step.
-            kill_point = ("all", "record * that the data is in place", "after")
+            kill_point = ("all", "record * that the data is in place", "after")  # a step's title
             killed = drive.run(lab, *kill_point, *words, program=PROGRAM_KILLED_AT)
             assert killed.code == KILLED, killed
             assert {"restore-unfinished", "patroni-paused", "store-outdated"} <= set(advice_codes(outdated))

@@ -21,8 +21,15 @@ SWAP = "move * aside*"
 """The title of the step of a restore that swaps the old data for the new."""
 
 
-def advice(lab):
-    return " ".join(drive.run(lab, "status", "-o", "json").json()["advice"])
+def pause_advice(lab):
+    """Return what `status` says about the pause that a task has left; empty if there is none."""
+    status = drive.run(lab, "status", "-o", "json").json()
+    return dict(zip(status["advice_codes"], status["advice"], strict=True)).get("patroni-paused", "")
+
+
+def await_paused_primary(lab, pair):
+    """Wait until `status` names the pause, in which pg1 still leads. So it offers no failover."""
+    pair.until(lambda: "pg1" in (advice := pause_advice(lab)) and "patronictl failover" not in advice)
 
 
 def test_start_after_a_restore_that_was_killed_after_the_swap(lab3, programs):
@@ -36,7 +43,7 @@ def test_start_after_a_restore_that_was_killed_after_the_swap(lab3, programs):
             # "DCS" is Patroni's word for etcd. The paused primary accepts writes without it.
             pair.until(lambda: "DCS is not accessible" in pair.members["pg2"].log)
             pair.commit("pg2", "create table without_etcd ()")
-            drive.assert_line(drive.must(lab3, "start", "-y"), "is resumed", "pg2 is the primary")
+            pair.assert_resumed(drive.must(lab3, "start", "-y"), "pg2")
 
         with pair.keeping("pg2"):  # the old data returns with Patroni paused, and the undo must resume it
             drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
@@ -46,7 +53,7 @@ def test_start_after_a_restore_that_was_killed_after_the_swap(lab3, programs):
             pair.until(lambda: pair.primaries == [])
             kill_after(lab3, SWAP, restore)
             kill_after(lab3, "start etcd", "start -y")
-            pair.until(lambda: "the last primary, pg2, does not lead" in advice(lab3))
+            pair.until(lambda: "patronictl failover --candidate pg2" in pause_advice(lab3))
             drive.must(lab3, "start", "-y")
         assert not execute(lab3.nodes[0], "etcdctl.sh get --prefix /etcdctl-remote/paused")
 
@@ -63,13 +70,11 @@ def test_the_only_member_is_restarted_while_attached_and_is_adopted(lab_factory,
     ):
 
         def assert_resumes(*words):
-            drive.assert_line(
-                drive.must(lab, *words, "--confirm", lab.name), "is resumed", "pg1 is the primary"
-            )
+            pair.assert_resumed(drive.must(lab, *words, "--confirm", lab.name), "pg1")
 
         adopting.attach(lab)
         kill_after(lab, "restart etcd", f"restart --confirm {lab.name}")
-        pair.until(lambda: "does not fail over: pg1 is the primary" in advice(lab))
+        await_paused_primary(lab, pair)
         assert_resumes("restart")
         lab.inventory.unlink()
         adopting.write_inventory(lab)
@@ -83,11 +88,10 @@ def test_patroni_is_paused_while_members_of_3_4_stop(lab_factory, programs, rele
     with patroni_pair.running_pair(lab, programs, declared=True) as pair, pair.keeping("pg1"):
         kill_after(lab, "restart etcd", "restart -y")
         assert pair.config["pause"] == "on"
-        pair.until(lambda: "does not fail over: pg1 is the primary" in advice(lab))
+        await_paused_primary(lab, pair)
         for line in ("restart", "rotate-certs --ca", "replace-node --name n3", "upgrade --to 3.5.37"):
-            done = drive.must(lab, *line.split(), "--confirm", lab.name)
-            drive.assert_line(done, "is resumed", "pg1 is the primary")
-        assert "Patroni" not in drive.must(lab, "restart", "-n").out
+            pair.assert_resumed(drive.must(lab, *line.split(), "--confirm", lab.name), "pg1")
+        assert patroni_pair.SCOPE not in drive.must(lab, "restart", "-n").out
 
 
 def test_an_undone_adoption_of_3_4_ends_the_pause_before_it_deletes_our_user(
@@ -111,4 +115,4 @@ def test_an_undone_adoption_of_3_4_ends_the_pause_before_it_deletes_our_user(
         ):
             assert adopting.inspect_hosts(lab, *password).code == 0
             for words in (("adopt", *password), ("adopt", "--undo")):
-                drive.assert_line(drive.must(lab, *words, "-y"), "is resumed", "pg1 is the primary")
+                pair.assert_resumed(drive.must(lab, *words, "-y"), "pg1")

@@ -12,6 +12,7 @@ import pytest
 from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import drive, patroni_pair
+from tests.cluster.folders import run_with_confirm
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 from tests.lab import faults
 
@@ -20,10 +21,6 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled, pytest.mark.alone, 
 LONG_TIMEOUTS = {"ttl": 62, "loop_wait": 2, "retry_timeout": 30}
 """Timeouts for Patroni that outlast the switch to the new data."""
 RESTORE = ("restore", "--from", "latest")
-
-
-def run_confirmed(lab, *words):
-    return drive.must(lab, *words, "--confirm", lab.name)
 
 
 @pytest.mark.parametrize(("version", "declared"), [("3.6.18", True), ("3.4.23", False)])
@@ -40,18 +37,18 @@ def test_a_running_primary_lasts_through_a_restore_and_its_undo(lab_factory, pro
         pair.patronictl("edit-config --force -s primary_start_timeout=77")
         pair.lag("pg2")
         with pair.keeping("pg2"):
-            restored = run_confirmed(lab, *RESTORE)
+            restored = run_with_confirm(lab, *RESTORE)
         assert pair.config == {**LONG_TIMEOUTS, "primary_start_timeout": 77}
 
         # The same for the undo, with the roles reversed.
         pair.switch_over("pg1")
         pair.lag("pg1")
         with pair.keeping("pg1"):
-            undone = run_confirmed(lab, "restore", "--undo")
+            undone = run_with_confirm(lab, "restore", "--undo")
 
         for done in (restored, undone):
-            assert "1 key with a lease (locks, leaders) will come back" in done.out + done.err
-            assert "Patroni at /service/sql/ keeps its present" in done.out + done.err
+            (returning,) = drive.lines_with(done.err, "/lock")  # the note on the keys with a lease
+            assert patroni_pair.SCOPE not in returning
         assert not execute(lab.nodes[0], "etcdctl.sh get --prefix /etcdctl-remote/paused")
 
 
@@ -77,13 +74,12 @@ def test_a_primary_that_demoted_itself_comes_back_on_blank_hosts(lab3, programs)
         with pair.keeping("pg2", running=False):
             faults.reset(lab3)  # wipes all hosts
             pair.until(lambda: pair.primaries == [])
-            run_confirmed(lab3, *RESTORE)
+            run_with_confirm(lab3, *RESTORE)
         with pair.keeping("pg2", running=False):
-            run_confirmed(lab3, "destroy")
+            run_with_confirm(lab3, "destroy")
             pair.until(lambda: pair.primaries == [])
             done = drive.must(lab3, "destroy", "--undo", "-y")
-        assert "3 keys with a lease" in done.out + done.err  # the leader key and two members' keys
-        assert "pg2 becomes the primary" in done.out + done.err
+        drive.assert_line(done, "/sql/leader", "/sql/members/pg1", "/sql/members/pg2")  # these keys come back
 
 
 @pytest.mark.parametrize("synchronous", [False, True])
@@ -100,7 +96,7 @@ def test_a_recovery_from_a_member_that_missed_the_switchover(lab3, programs, syn
             for node in lab3.nodes[1:]:
                 execute(node, "systemctl stop etcd; rm -rf /var/lib/etcd/*")
             pair.until(lambda: pair.primaries == [])
-            run_confirmed(lab3, "recover")
+            run_with_confirm(lab3, "recover")
         # Synchronous mode is as it was set.
         pair.until(lambda: ("Sync Standby" in pair.patronictl("list")) == synchronous)
 
@@ -111,12 +107,12 @@ def test_without_its_primary_patroni_stays_paused_and_the_printed_commands_help(
         pair.switch_over("pg2")
         pair.lag("pg2")
         with pair.keeping("pg2", running=False):
-            run_confirmed(lab3, "stop")
+            run_with_confirm(lab3, "stop")
             pair.until(lambda: pair.primaries == [])
             pair.stop("pg2")
             done = drive.run(lab3, *RESTORE, "--confirm", lab3.name)
             assert done.code == exit_codes.FAILED, done
-            assert "STILL PAUSED: pg2 did not report" in done.err, done
+            drive.assert_line(done, patroni_pair.SCOPE, "pg2", "`patronictl failover")
             assert "patroni-paused" in drive.document(lab3, "status")["advice_codes"]
 
             # Bring the primary back by hand.
@@ -137,7 +133,8 @@ def test_an_old_request_for_a_failover_does_not_come_back(lab3, programs):
         revision = execute(lab3.nodes[0], history).split()[-1]
         pair.switch_over("pg1")
         with pair.keeping("pg1"):
-            done = run_confirmed(
+            done = run_with_confirm(
                 lab3, "restore", "--revision", revision, "--prefix", "/service/", "--overwrite"
             )
-        drive.assert_line(done, "primary are left out", "/service/sql/failover")
+        assert "/service/sql/failover" in done.err  # a note names it as left out
+        assert drive.get(lab3.nodes[0], "/service/sql/failover") in ("", "{}")

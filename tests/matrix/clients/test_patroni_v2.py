@@ -36,10 +36,9 @@ def test_the_primary_is_kept(lab_factory, programs, tmp_path):
         adopting.write_inventory(lab)
         drive.must(lab, "adopt", "-y")
         adopting.edit(lab, release={"archive": releases.pattern()})
-        done = drive.run(lab, *upgrade, "--confirm", lab.name)
-        assert done.code == exit_codes.REFUSED, done
-        for words in ("still write", "/members/pg1", "`etcd3:`"):
-            assert words in done.err, done
+        done = drive.ends(lab, exit_codes.REFUSED, *upgrade, "--confirm", lab.name, codes="v2-clients")
+        assert "/members/pg1" in done.json()["error"]
+        assert "etcd3:" in done.commands
 
         # Move Patroni to the v3 API.
         pair.patronictl("pause --wait")
@@ -48,16 +47,11 @@ def test_the_primary_is_kept(lab_factory, programs, tmp_path):
             pair.stop(name)
             pair.start(name)
             pair.until(lambda role=role: role in pair.patronictl("list"))
-        pair.until(lambda: "still write" not in drive.run(lab, *upgrade, "-n").err)
+        pair.until(lambda: "v2-clients" not in drive.run(lab, *upgrade, "-n", "-o", "json").codes)
 
-        not_allowed = drive.run(lab, *upgrade, "--confirm", lab.name)
-        assert not_allowed.code == exit_codes.REFUSED, not_allowed
-        assert "--allow v2-keys" in not_allowed.err, not_allowed
-        drive.assert_line(
-            drive.must(lab, *upgrade, "--confirm", lab.name, "--allow", "v2-keys"),
-            "is paused",
-            "`patronictl resume`",
-        )
+        drive.ends(lab, exit_codes.REFUSED, *upgrade, "--confirm", lab.name, codes="v2-keys")
+        upgraded = drive.must(lab, *upgrade, "--confirm", lab.name, "--allow", "v2-keys")
+        assert "patronictl resume" in upgraded.commands
         pair.patronictl("resume")
         assert set(invariants.running_releases(lab).values()) == {"3.6.18"}
         # The upgrade has saved the v2 keys in a file.

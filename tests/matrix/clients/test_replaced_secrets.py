@@ -92,7 +92,7 @@ def test_the_secrets_of_a_compromised_host_fail_after_the_manuals_steps(lab_fact
     kill_point = ("any", "4", "after")
     killed = drive.run(lab, *kill_point, "rotate-certs", "--ca", "-y", program=PROGRAM_KILLED_AT)
     assert killed.code == KILLED, killed
-    clients.assert_canary_ran(drive.must(lab, "rotate-certs", "--ca", "-y"))
+    clients.run_with_canary(lab, "rotate-certs", "--ca", "-y")
     assert not forged_token_gives_root(lab, key)
     assert log_in(lab, user, password) == ""
 
@@ -120,9 +120,8 @@ def test_a_password_ends_when_its_client_moves_to_a_certificate(lab_factory, tmp
         assert put_with_old_password() == "OK"
         # The adopted cluster had no TLS. Once it has, the client logs in with a certificate.
         adopting.edit(lab, tls={"clients": "both", "peers": "off"})
-        drive.assert_line(
-            run_with_confirm(lab, "deploy"), "app is known by its certificate", "`password` are removed"
-        )
+        run_with_confirm(lab, "deploy")
+        assert "password" not in execute(node, 'ls "$1/"', clients.directory(lab, "app")).split()
         assert "authentication failed" in put_with_old_password()
         run_with_confirm(lab, "restore", "--from", "latest")
         assert "authentication failed" in put_with_old_password()

@@ -72,7 +72,7 @@ def test_a_static_pod_follows_new_certificates_cas_and_endpoints(lab, former):
     drive.assert_converged(lab)
 
     # `check` reads the pod's manifest, and notices a CA file that the pod does not mount.
-    assert "the settings of kube-apiserver" in drive.must(lab, "check", "--from", "n1").out
+    assert "kube-apiserver" in drive.must(lab, "check", "--from", "n1").out
     manifest = "/etc/kubernetes/manifests/kube-apiserver.yaml"
     execute(
         node,
@@ -80,7 +80,6 @@ def test_a_static_pod_follows_new_certificates_cas_and_endpoints(lab, former):
         files,
         manifest,
     )
-    unmounted = drive.run(lab, "check", "--from", "n1")
-    assert unmounted.code == exit_codes.FAILED
-    assert "in no volume of its pod" in unmounted.out
+    unmounted = drive.ends(lab, exit_codes.FAILED, "check", "--from", "n1", codes="client-file")
+    assert "/srv/ca.crt" in unmounted.out
     assert f"{manifest}:" in unmounted.out

@@ -26,7 +26,7 @@ def test_a_client_keeps_the_hosts_of_a_replaced_and_of_a_removed_node(lab_factor
     drive.deploy(lab)
     drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
     replaced = drive.must(lab, "replace-node", "--name", "n3", "--with", "n4", "-y")
-    assert "n3 stays a host of app" in replaced.out + replaced.err
+    assert "clients.app.hosts" in replaced.commands
     folders.run_with_confirm(lab, "remove-node", "--name", "n2")
     endpoints = ",".join(f"https://{lab.node(name).address}:2379" for name in ("n1", "n4"))
     for name in ("n1", "n2", "n3"):
@@ -68,7 +68,7 @@ def test_the_advice_in_an_outdated_folder_ends_a_killed_restore(lab_factory, tmp
     drive.must(lab, "rotate-certs", "--passwords", "-y")
     words = ("restore", "--from", "latest", "--confirm", lab.name)
     # Kill the restore when the backup's data, which is from before auth, already serves.
-    kill_point = ("all", "record * that the data is in place", "after")
+    kill_point = ("all", "record * that the data is in place", "after")  # a step's title
     killed = drive.run(lab, *kill_point, *words, program=PROGRAM_KILLED_AT)
     assert killed.code == KILLED, killed
 
