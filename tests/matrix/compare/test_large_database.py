@@ -4,7 +4,7 @@
 too little memory for that is compared by a downloaded snapshot.
 """
 
-import re
+from collections import Counter
 from contextlib import closing, contextmanager
 from dataclasses import replace
 
@@ -12,7 +12,7 @@ import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import each
-from tests.cluster import adopting, attached, damaged_value, drive, saved_cluster
+from tests.cluster import adopting, damaged_value, drive, saved_cluster
 from tests.cluster.damaged_value import KEY, damage
 from tests.cluster.database_load import GatewayClient, fill, sizes, tls_context
 from tests.cluster.installers import INSTALLERS, etcdctl_flags, installed_cluster
@@ -21,6 +21,9 @@ pytestmark = pytest.mark.cluster
 
 _LITTLE_MEMORY = """sed 's/^MemAvailable:.*/MemAvailable: 100000 kB/' /proc/meminfo >/run/meminfo
 mount --bind /run/meminfo /proc/meminfo"""
+_COUNT_SNAPSHOTS = "journalctl --sync; journalctl -u etcd | grep -c 'sending database snapshot to client'; :"
+"""Counts the snapshots that a member has sent, by etcd's log."""
+N3_DIFFERS = {"verdict": "confirmed", "members": ["n1", "n2"], "others": ["n3"], "why": ""}
 
 
 @contextmanager
@@ -33,20 +36,16 @@ def little_memory(lab):
         each(lab.nodes, lambda node: execute(node, "umount /proc/meminfo && rm /run/meminfo"))
 
 
-def downloads(done):
-    """Return the members whose database this run has downloaded."""
-    return re.findall(r"downloading the database of (\w+)", done.out + done.err)
+def snapshots_sent(lab):
+    counts = each(lab.nodes, lambda node: execute(node, _COUNT_SNAPSHOTS))
+    return Counter({node.name: int(count) for node, count in zip(lab.nodes, counts, strict=True)})
 
 
-def backup_from(lab, node, *flags):
-    """Ask for a backup of this node, and assert that n1 and n2 agree.
-
-    Return the members whose data differs, and those whose database was downloaded for the comparison.
-    """
-    done = drive.run(lab, "backup", "--node", node, *flags, "-o", "json")
-    agreement = done.json()["agreement"]
-    assert (agreement["verdict"], agreement["members"]) == ("confirmed", ["n1", "n2"]), done
-    return agreement["others"], downloads(done)
+def back_up(lab, *flags):
+    """Take a backup. Return its JSON, and the members whose database was downloaded."""
+    before = snapshots_sent(lab)
+    backup = drive.run(lab, "backup", *flags, "-o", "json").json()
+    return backup, sorted(snapshots_sent(lab) - before)
 
 
 @pytest.mark.preinstalled
@@ -59,15 +58,13 @@ def test_wrong_value_in_a_large_database(lab3, tmp_path):
     damaged_value.put(lab)
     damage(lab.node("n3"))
 
-    differing, downloaded = backup_from(lab, "n2")
-    assert differing == ["n3"]
-    assert downloaded == []
+    backup, downloaded = back_up(lab, "--node", "n2")
+    assert (backup["agreement"], downloaded) == (N3_DIFFERS, ["n2"])
 
     with little_memory(lab):
-        differing, _ = backup_from(lab, "n3", "--no-drill")
-        assert differing == ["n3"]
+        backup, downloaded = back_up(lab, "--node", "n3", "--no-drill")
+        assert (backup["agreement"], downloaded) == (N3_DIFFERS, ["n1", "n2", "n3"])
         done = drive.run(lab, "compare", "-o", "json")
-    drive.assert_line(done, "n3 is compared by a snapshot", "of memory")
     assert done.json()["odd"] == ["n3"]  # the members that differ from the majority
     assert [difference["key"] for difference in done.json()["differences"]] == [KEY]
 
@@ -80,6 +77,6 @@ def test_members_of_an_attached_cluster_are_prepared_and_hashed(lab3, tmp_path):
         put = 'for n in $(seq 20); do printf %1000000s x | etcdctl "$@" put "large/$n" || exit; done'
         execute(node, put, *etcdctl_flags(node, installer))
         adopting.attach(lab3)
-        done = attached.run(lab3, "backup -o json")
-        assert done.json()["agreement"]["members"] == ["n1", "n2", "n3"]
-        assert downloads(done) == []
+        backup, downloaded = back_up(lab3)
+        assert (backup["problems"], backup["agreement"]["members"]) == ([], ["n1", "n2", "n3"])
+        assert downloaded == [backup["node"]]

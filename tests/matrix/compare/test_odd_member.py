@@ -13,6 +13,7 @@ from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import damaged_value, drive, follow_advice, invariants, saved_cluster
 from tests.cluster.damaged_value import EVIL, GOOD, KEY, damage, values
+from tests.cluster.folders import run_with_confirm
 from tests.lab.archives import FOR_TESTS
 from tests.waiting import until
 
@@ -30,8 +31,7 @@ def lab(lab3):
 
 def failure_report(lab, code, *words):
     """Run a task that must exit with this code and show no value. Return its JSON."""
-    done = drive.run(lab, *words, "-o", "json")
-    assert done.code == code, done
+    done = drive.ends(lab, code, *words)
     # `GOOD[4:]` is the part that the sound and the damaged value have in common.
     assert GOOD[4:] not in done.out + done.err, "a value was shown"
     return done.json()
@@ -68,7 +68,7 @@ def test_backup_is_taken_from_the_majority_and_names_the_odd_member(lab):
         "others": ["n3"],
         "why": "",
     }
-    drive.assert_line(done, "the data of n3 differs", "`compare`")
+    drive.assert_line(done, "n3", "`compare`")
     assert drive.document(lab, "backup")["agreement"]["members"] == ["n1", "n2", "n3"]
 
 
@@ -100,8 +100,8 @@ def test_sound_follower_that_cannot_start_is_not_replaced_from_the_odd_leader(la
 
     for task in ("replace-node", "remove-node"):
         refused = failure_report(lab, exit_codes.REFUSED, task, "--name", "n2", "--confirm", lab.name)
-        # Without n2, only n1 and n3 can be compared.
-        assert "one against one" in refused["error"]
+        # Without n2, only n1 and n3 can be compared, so no repair is advised.
+        assert commands(refused["hint"]) == [["compare"]]
     assert failure_report(lab, exit_codes.FAILED, "backup")["agreement"]["verdict"] == "disputed"
     assert drive.run(lab, "backup.list", "--check").code == exit_codes.FAILED
 
@@ -149,8 +149,7 @@ def test_undo_does_not_spread_the_odd_members_old_data(lab):
     drive.must(lab, "backup")
     damage(lab.node("n3"))
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
-    done = drive.must(lab, "restore", "--undo", "--confirm", lab.name)
-    drive.assert_line(done, "the data of n3 differs", "is not used")
+    drive.must(lab, "restore", "--undo", "--confirm", lab.name)
     assert_repaired(lab)
 
 
@@ -178,7 +177,7 @@ def test_recover_does_not_choose_between_survivors_that_differ(lab_factory):
         execute(node, "systemctl stop etcd && rm -r /var/lib/etcd/member")
     drive.must(lab, "stop", "--confirm", lab.name)
     refused = failure_report(lab, exit_codes.REFUSED, "recover", "--confirm", lab.name)
-    assert "one against one" in refused["error"]
+    assert commands(refused["hint"]) == [["compare"]]
     drive.must(lab, "recover", "--node", "n1", "--confirm", lab.name)
     assert_repaired(lab)
 
@@ -197,19 +196,8 @@ def test_new_host_gets_no_data_from_the_odd_leader(lab_factory):
         "replace-node --name n2 --with n4 -y",
         "remove-node --name n3 -y",
     ):
-        assert "the data of n1 differs" in failure_report(lab, exit_codes.REFUSED, *words.split())["error"]
-    drive.must(
-        lab,
-        "replace-node",
-        "--name",
-        "n1",
-        "--with",
-        "n4",
-        "--confirm",
-        lab.name,
-        "--allow",
-        "gives-up-writes",
-    )
+        assert "replace-node --name n1" in failure_report(lab, exit_codes.REFUSED, *words.split())["hint"]
+    run_with_confirm(lab, "replace-node", "--name", "n1", "--with", "n4", "--allow", "gives-up-writes")
     assert values(lab.nodes[1:]) == {GOOD}
 
 

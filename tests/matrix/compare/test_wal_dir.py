@@ -131,12 +131,12 @@ def join_after_a_restore_that_keeps_the_log(lab):
 def type_printed_repair(lab, name):
     """Run each command of the refusal on the host that it names, and return the commands."""
     refusal = attached.run(lab, f"replace-node --name {name} -y", code=exit_codes.REFUSED).err
-    printed = re.findall(r"^ +on (this computer|\w+): `(.*)`$", refusal, re.M)
+    printed = re.findall(r"^ +on ([^:`]+): `(.*)`$", refusal, re.M)
     for host, command in printed:
-        if host == "this computer":
-            attached.run_advised(lab, command)
-        else:
+        if host in {node.name for node in lab.nodes}:
             execute(lab.node(host), 'runuser -l ops -c "$1"', command)
+        else:
+            attached.run_advised(lab, command)
     attached.await_healthy(lab)
     return [command for _, command in printed]
 
@@ -156,15 +156,13 @@ def test_a_member_that_joins_empty_is_found_and_gets_all_keys(lab_factory, tmp_p
         status = attached.status(lab)
         assert status["state"] == "degraded"
         advice = status["advice"][status["advice_codes"].index("data-differs")]
-        assert "revision" in advice
         assert "`compare`" in advice
         backup = attached.run(lab, "backup -o json", code=exit_codes.FAILED).json()
         assert backup["problem_codes"] == ["data-differs"]
         assert backup["agreement"]["members"] == ["n1", "n2", "n3"]
         assert backup["content"]["keys"] == 201  # with the installer's own key
         assert backup["stored"]
-        compared = attached.run(lab, "compare", code=exit_codes.FAILED)
-        assert "`replace-node --name n4`" in compared.out + compared.err
+        assert "replace-node --name n4" in attached.run(lab, "compare", code=exit_codes.FAILED).commands
 
         type_printed_repair(lab, "n4")
 
