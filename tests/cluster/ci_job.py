@@ -14,24 +14,6 @@ from . import drive, folders
 _REMARK = re.compile(r"^(?:warning|note|unfinished): .*", re.M)
 
 
-@dataclass(frozen=True)
-class Run:
-    """What one job has printed."""
-
-    plan: drive.Done
-    deploy: drive.Done
-
-    @property
-    def title(self):
-        return self.plan.out.splitlines()[0]
-
-    @property
-    def remarks(self):
-        """The warnings and notes of both tasks, each once."""
-        output = "\n".join((self.plan.out, self.plan.err, self.deploy.out, self.deploy.err))
-        return list(dict.fromkeys(_REMARK.findall(output)))
-
-
 @dataclass
 class Repository:
     """The commits of an inventory. The job's secrets, an SSH key and an age key, are outside of every checkout."""
@@ -62,24 +44,24 @@ class Repository:
         return checkout
 
     def run_job(self):
-        """Apply the last commit. Afterwards the next checkout finds nothing to do, and is warned of nothing."""
+        """Apply the last commit, and return the codes of its risks and dangers.
+
+        Afterwards the next checkout finds nothing to do, and is warned of nothing.
+        """
         checkout = self.checkout()
         before = _version_of(checkout.inventory)
-        plan = drive.run(checkout, "plan")
-        assert plan.code == exit_codes.CHANGES, plan
-        deploy = drive.finish(drive.start(checkout, "deploy", "-y"), timeout=900)
-        print(
-            f"=== commit {len(self.commits)}\n{plan.out.splitlines()[0]}\n{deploy}"
-        )  # shown if the test fails
+        plan = drive.ends(checkout, exit_codes.CHANGES, "plan")
+        deploy = drive.finish(drive.start(checkout, "deploy", "-y", "-o", "json"), timeout=900)
+        print(f"=== commit {len(self.commits)}\n{deploy.err}")  # shown if the test fails
         assert deploy.code == 0, deploy
         assert _version_of(checkout.inventory) == before
         self.assert_applied()
-        return Run(plan, deploy)
+        return plan.codes | deploy.codes
 
     def assert_applied(self):
-        done = drive.must(self.checkout(), "plan")
-        assert "nothing to do" in done.out, done
-        assert _REMARK.findall(f"{done.out}\n{done.err}") == [], done
+        done = drive.ends(self.checkout(), 0, "plan")
+        assert (done.json()["stages"], done.json()["notes"]) == ([], []), done
+        assert _REMARK.findall(done.err) == [], done
 
 
 def _version_of(file):

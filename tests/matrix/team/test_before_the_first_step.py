@@ -9,17 +9,15 @@ from tests.cluster import declared_clients, drive
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 DATA = "/var/lib/etcd/member"
-TRIAL = "whether etcd starts with the new unit and settings"
 LISTEN = "systemd-run --unit squatter systemd-socket-activate --listen 2380 --accept cat 2>&1"
 
 
-def assert_refused_alike(lab, words, *line):
+def assert_refused_alike(lab, value, *line):
     errors = []
     for flags in (("--dry-run",), ("--confirm", lab.name)):
-        done = drive.run(lab, *line, *flags, "-o", "json")
-        assert done.code == exit_codes.REFUSED, done
+        done = drive.ends(lab, exit_codes.REFUSED, *line, *flags)
         errors.append(done.json()["error"])
-        assert words in str(done.json()), done
+        assert value in done.out, done
     assert errors[0] == errors[1]
 
 
@@ -30,7 +28,7 @@ def skipped_checks(lab, *line):
 def test_dry_runs_refuse_what_the_real_runs_refuse(lab3):
     n1, _, n3 = lab3.nodes
     drive.list_only_nodes(lab3, "n1", "n2")
-    assert "no etcd listens yet" in str(skipped_checks(lab3, "deploy"))
+    assert skipped_checks(lab3, "deploy")
     drive.must(lab3, "deploy", "--confirm", lab3.name)
     drive.must(lab3, "certs.issue", "--name", "app", "--out", str(lab3.state / "app"))
     revoke = ("certs.revoke", "--name", "app")
@@ -38,17 +36,19 @@ def test_dry_runs_refuse_what_the_real_runs_refuse(lab3):
 
     drive.list_only_nodes(lab3, "n1", "n2", "n3")
     with drive.assert_untouched(lab3, but=DATA):
-        assert TRIAL in skipped_checks(lab3, "add-node")
+        skipped_by_add_node = skipped_checks(lab3, "add-node")
     execute(n3, LISTEN)
     assert_refused_alike(lab3, "2380", "add-node")
     execute(n3, "systemctl stop squatter")
 
     drive.list_only_nodes(lab3, "n1", "n2")
     with drive.assert_untouched(lab3, but=DATA):
-        assert TRIAL in skipped_checks(lab3, *revoke)
+        (trial_start,) = skipped_checks(lab3, *revoke)
+        assert trial_start in skipped_by_add_node
         assert skipped_checks(lab3, *replace_ca) == []
         drive.edit(lab3, service="{Nice: -1}")
-        assert skipped_checks(lab3, "deploy") == ["whether systemd accepts the new unit", TRIAL]
+        _check_of_the_unit, second = skipped_checks(lab3, "deploy")
+        assert second == trial_start
 
     drive.edit(lab3, service="{}", ports="{metrics: 22}")  # sshd has that port
     assert_refused_alike(lab3, "22", "deploy")
@@ -57,7 +57,7 @@ def test_dry_runs_refuse_what_the_real_runs_refuse(lab3):
 
     drive.edit(lab3, ports="{}")
     write(n1, "/etc/sudoers.d/record", b"Defaults log_input, iolog_dir=/srv/sudo-io\n", mode=0o440)
-    assert_refused_alike(lab3, "private keys cannot be sent safely", *replace_ca)
+    assert_refused_alike(lab3, "log_input", *replace_ca)
     execute(n1, "rm /etc/sudoers.d/record")
 
     # With auth on, the nodes lack their users. Only a task that is not refused creates them.

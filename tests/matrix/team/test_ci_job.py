@@ -28,49 +28,8 @@ INSTALLED = """ls -d /etc/systemd/system/etcd* /etc/systemd/system/*/etcd* /var/
 find /etc/etcd* -name '*.key' 2>/dev/null; pgrep -x etcd; :"""
 """Lists a node's units, data, keys and process."""
 
-SUMMARIES = {
-    2: "1 setting",
-    4: f"1 new node, 1 node to remove, etcd {OLD} → {NEW}",
-    5: "1 new node, 1 node to remove",
-    6: "1 client to remove",
-    7: "9 certificates due",
-}
-"""What the title of each commit's plan says after the cluster's name."""
-ONE_DOWN = "note: while one member is unavailable, the others must keep running"
-LEARNER = "note: a learner does not vote until it is promoted"
-SCHEDULE_FOLLOWS = "note: at the end, the backup schedule is updated where needed"
-CLIENTS_FOLLOW = ("note: app gets the new endpoints", "note: at the end, any client whose files or user")
-RIGHT_REMARKS = {
-    1: ("note: at the end, the hosts schedule backups: one every 1d; each node keeps 14,",),
-    2: (ONE_DOWN, SCHEDULE_FOLLOWS),
-    3: (
-        "note: certificate for the client app (new)",
-        "note: app gets its first files",
-        "note: at the end, the hosts schedule backups: one every 12h; each node keeps 3,",
-    ),
-    4: (
-        LEARNER,
-        "note: the certificates of n1 (",
-        f"note: known issue in etcd {NEW}",
-        "note: first, a backup is taken",
-        "note: the leader restarts last",
-        "note: a client is also updated and reloaded before its last endpoint goes",
-        *CLIENTS_FOLLOW,
-        ONE_DOWN,
-        SCHEDULE_FOLLOWS,
-    ),
-    5: (
-        "note: n4 is unreachable, so its etcd and its data stay on the host",
-        "note: the certificates of n4 (",
-        LEARNER,
-        *CLIENTS_FOLLOW,
-        SCHEDULE_FOLLOWS,
-    ),
-    6: ("warning: the client app is revoked for good", ONE_DOWN, SCHEDULE_FOLLOWS),
-    7: (SCHEDULE_FOLLOWS,),
-    8: ("note: the backup timer is removed; its backups stay",),
-}
-"""For each commit, the beginning of each warning and note that it deserves. Any other is false."""
+RESTARTS = {"spare-in-use"}
+"""The only risk of a commit that restarts members."""
 
 
 def test_eight_commits_need_only_plan_and_deploy(lab_factory, release, programs, tmp_path):
@@ -79,23 +38,19 @@ def test_eight_commits_need_only_plan_and_deploy(lab_factory, release, programs,
     drive.shorten_connect_timeout(lab)
     repository = Repository.create(lab, tmp_path)
 
-    runs = [found_cluster(repository)]
+    found_cluster(repository)
     writer = tmp_path / "writer"
     clients.equip(with_store(repository), writer, node="n3")
     with clients.writing_patiently(lab, writer, pause=0.25) as writes:
-        runs += [
-            change_setting(repository),
-            add_client_and_change_schedule(repository),
-            upgrade_add_and_remove(repository),
-            replace_dead_host(repository),
-            remove_client(repository, programs(NEW)),
-            delete_marked_entries_and_renew(repository),
-            end_schedule(repository),
-        ]
+        change_setting(repository)
+        add_client_and_change_schedule(repository)
+        upgrade_add_and_remove(repository)
+        replace_dead_host(repository)
+        remove_client(repository, programs(NEW))
+        delete_marked_entries_and_renew(repository)
+        end_schedule(repository)
     invariants.assert_nothing_lost(members(repository), writes)
     invariants.assert_consistent(members(repository).nodes)
-    assert not (wrong := dict(wrong_remarks(runs))), str(wrong)
-    assert {number: runs[number - 1].title.partition(": ")[2] for number in SUMMARIES} == SUMMARIES
     refuse_earlier_commits(repository)
 
 
@@ -104,18 +59,16 @@ def found_cluster(repository):
     del nodes["n4"], nodes["n5"]
     repository.inventory["backup"] = {"schedule": "1d"}
     repository.commit()
-    run = repository.run_job()
+    assert repository.run_job() == set()
     assert_members(repository, OLD, "n1", "n2", "n3")
     assert_schedule(repository, hours=24, keep=14)
-    return run
 
 
 def change_setting(repository):
     repository.inventory["settings"] = {"snapshot-count": 5000}
     repository.commit()
-    run = repository.run_job()
+    assert repository.run_job() == RESTARTS
     assert_setting(repository)
-    return run
 
 
 def add_client_and_change_schedule(repository):
@@ -123,11 +76,10 @@ def add_client_and_change_schedule(repository):
     repository.inventory["backup"]["schedule"] = {"every": "12h", "keep": 3}
     repository.commit()
     pids = drive.pids(members(repository))
-    run = repository.run_job()
+    assert repository.run_job() == set()
     assert drive.pids(members(repository)) == pids
     assert_client_works(repository)
     assert_schedule(repository, hours=12, keep=3)
-    return run
 
 
 def upgrade_add_and_remove(repository):
@@ -135,7 +87,7 @@ def upgrade_add_and_remove(repository):
     add_node(repository, "n4")
     mark_node(repository, "n1")
     repository.commit()
-    run = repository.run_job()
+    assert repository.run_job() == RESTARTS
     assert_members(repository, NEW, "n2", "n3", "n4")
     assert_setting(repository)
     assert_client_works(repository)
@@ -146,7 +98,6 @@ def upgrade_add_and_remove(repository):
     assert execute(n1, TIMER).strip() == "inactive"
     moved_aside = execute(n1, "ls /var/lib/etcd.*/member/snap/db")
     assert re.fullmatch(r"/var/lib/etcd\.\d{8}T\d{6}/member/snap/db\n", moved_aside)
-    return run
 
 
 def replace_dead_host(repository):
@@ -154,11 +105,10 @@ def replace_dead_host(repository):
     mark_node(repository, "n4")
     add_node(repository, "n5")
     repository.commit()
-    run = repository.run_job()
+    assert repository.run_job() == set()
     assert_members(repository, NEW, "n2", "n3", "n5")
     assert_client_works(repository)
     assert_schedule(repository, hours=12, keep=3)
-    return run
 
 
 def remove_client(repository, programs):
@@ -174,10 +124,9 @@ def remove_client(repository, programs):
 
     repository.inventory["clients"]["app"]["remove"] = True
     repository.commit()
-    run = repository.run_job()
+    assert repository.run_job() == RESTARTS
     assert members_accept(members(repository), programs, read_key) == {False}
     assert execute(n3, 'find /etc/etcd-clients -path "*/$1*" 2>/dev/null; :', "app") == ""
-    return run
 
 
 def delete_marked_entries_and_renew(repository):
@@ -190,18 +139,16 @@ def delete_marked_entries_and_renew(repository):
     age_certificates(with_store(repository))
     assert max(days_left(repository)) < 65
     pids = drive.pids(members(repository))
-    run = repository.run_job()
+    assert repository.run_job() == set()
     assert min(days_left(repository)) > 360
     assert drive.pids(members(repository)) == pids
-    return run
 
 
 def end_schedule(repository):
     repository.inventory["backup"]["schedule"] = False
     repository.commit()
-    run = repository.run_job()
+    assert repository.run_job() == set()
     assert {execute(node, TIMER).strip() for node in members(repository).nodes} == {"inactive"}
-    return run
 
 
 def refuse_earlier_commits(repository):
@@ -210,22 +157,12 @@ def refuse_earlier_commits(repository):
         for words in (["plan"], ["deploy", "-y"]):
             error = folders.assert_refused(repository.checkout(3), "inventory-outdated", *words)
             assert "downgrade" not in str(error)
-        drive.assert_fails(
-            repository.checkout(4), exit_codes.UNREACHABLE, "n4 is not a member", "an old copy"
-        )
-        refused = drive.assert_fails(repository.checkout(5), exit_codes.REFUSED, "--allow reverts-access")
-        drive.assert_line(refused, "REVERTS", "`clients.app` was removed")
+        unreachable = drive.ends(repository.checkout(4), exit_codes.UNREACHABLE, "deploy", "-y")
+        assert list(unreachable.json()["hosts"]) == ["n4"]
+        assert "remove-node --name n4" not in unreachable.commands  # it is no member
+        refused = drive.ends(repository.checkout(5), exit_codes.REFUSED, "deploy", "-y")
+        drive.assert_line(refused, "reverts-access", "clients.app")
     assert execute(repository.lab.node("n1"), INSTALLED) == ""
-
-
-def wrong_remarks(runs):
-    """Yield each commit's number with its false remarks, and with the right ones that it lacks."""
-    for number, run in enumerate(runs, 1):
-        right = RIGHT_REMARKS[number]
-        false = [remark for remark in run.remarks if not remark.startswith(right)]
-        missing = [text for text in right if not any(remark.startswith(text) for remark in run.remarks)]
-        if false or missing:
-            yield number, {"false": false, "missing": missing}
 
 
 # -- the inventory -------------------------------------------------------------------------

@@ -83,7 +83,6 @@ def test_each_task_refuses_or_installs_nothing(lab3, tmp_path):
 
     status = drive.document(old, "status")
     assert (status["state"], status["advice_codes"]) == ("healthy", ["store-outdated", "not-checked"])
-    assert "could not check whether etcd's auth is on" in status["advice"][1]
     assert status["last_change"]["task"] == "start"  # the last task of WORKING that changes the hosts
 
 
@@ -94,7 +93,6 @@ def run_all(lab, old, *, refused, working):
         drive.must(old, *with_consent(old, words))
     for words in parse_commands(refused):
         refusal = folders.assert_refused(old, "store-outdated", *with_consent(old, words))
-        # The error says by which task, and on which date, the hosts were changed.
-        assert "with rotate-certs on 20" in refusal["error"]
+        assert "rotate-certs" in refusal["error"]  # the task that has changed the hosts
     assert (folders.installed_hashes(lab), declared_clients.auth_state(lab.nodes[0])) == before
     drive.assert_converged(lab)

@@ -56,9 +56,8 @@ def test_only_faults_are_mailed_and_a_host_that_was_given_up_is_named_until_it_i
 
 def give_up_a_killed_join(lab, n4, three_nodes):
     drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
-    killed = drive.run(
-        lab, "all", "add n4 * to the member list*", "after", "deploy", "-y", program=PROGRAM_KILLED_AT
-    )
+    kill_point = ("all", "add n4 * to the member list*", "after")  # a step's title
+    killed = drive.run(lab, *kill_point, "deploy", "-y", program=PROGRAM_KILLED_AT)
     assert killed.code == KILLED, killed
     lab.inventory.write_text(three_nodes, "utf-8")
     (member,) = (row["id"] for row in drive.document(lab, "status")["members"] if row["node"] is None)

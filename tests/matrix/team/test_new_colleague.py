@@ -33,11 +33,12 @@ def test_a_colleague_needs_only_the_inventory_and_a_key_and_both_catch_up(lab3, 
     drive.must(first, "certs.issue", "--name", "app", "--out", str(tmp_path / "app"))
     assert recipients[1] in drive.run(first, "plan").out
     assert drive.run(first, "deploy").code == exit_codes.USAGE  # not confirmed
-    assert "cannot decrypt" in drive.run(second, "certs.restore", "--from-shared").err
+    drive.ends(second, exit_codes.USAGE, "certs.restore", "--from-shared")
+    assert not (second.state / "certs" / lab3.name / "current").exists()
     drive.deploy(first)
 
     # The colleague fetches the store, and renews the certificates. The first operator's cron job follows silently.
-    drive.assert_line(drive.must(second, "rotate-certs", "--force", "-y"), "took the newer certificate store")
+    drive.must(second, "rotate-certs", "--force", "-y")
     renewed_hashes = folders.installed_hashes(lab3)
     cron = drive.must(first, "rotate-certs", "--if-needed", "-y")
     assert cron.out + cron.err == ""

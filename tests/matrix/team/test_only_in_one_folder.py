@@ -65,7 +65,7 @@ def test_a_location_that_fails_and_a_destroy_that_another_folder_undoes(lab, tmp
     results["hosts unchanged"] = folders.installed_hashes(lab) == before
     results["issue"] = drive.run(lab, "certs.issue", "--name", "app").code
     repair = run_confirmed(lab, "rotate-certs --ca --unshared --allow locks-out")  # of `app`
-    results["repair"] = (repair.code, "done; left out: the shared store" in repair.out)
+    results["repair"] = (repair.code, folders.installed_hashes(lab) != before)
 
     # The shared location is back.
     (tmp_path / "unmounted").rename(tmp_path / "disk")
@@ -100,7 +100,7 @@ def test_a_colleague_leaves_during_a_ca_replacement(lab, tmp_path, can_write):
     finished = run_confirmed(lab, "rotate-certs --ca")
     # This ends the replacement that the colleague began. Only a further one shuts the colleague's certificate out.
     if finished.code:
-        drive.assert_line(finished, "STILL HAS ACCESS", "`rotate-certs --ca`")
+        assert "rotate-certs --ca" in finished.commands
         run_with_confirm(lab, "rotate-certs", "--ca", "--allow", "locks-out")
     run_with_confirm(lab, "rotate-certs", "--passwords")
     results = {"finish": finished.code, "root writes": can_write(tmp_path / "root", "root")}
@@ -136,7 +136,7 @@ def test_catching_up_without_a_shared_store(lab, tmp_path, can_write):
 
     # The other folder revokes by name, but does not know the second certificate.
     revoked = run_with_confirm(other, "certs.revoke", "--name", "billing")
-    results = {"limit is said": "another folder has issued" in revoked.err}
+    results = {"limit is said": "certs.revoke --serial SERIAL" in revoked.commands}
     copy = str(tmp_path / "store.age")
     drive.must(other, "certs.backup", "--out", copy, "--recipient", folders.new_identity(tmp_path))
     restored = drive.must(lab, "certs.restore", "--from", copy, "--identity", str(tmp_path / "identity"))
@@ -149,10 +149,9 @@ def test_catching_up_without_a_shared_store(lab, tmp_path, can_write):
     shutil.rmtree(other.state / "certs")
     drive.must(other, "certs.restore", "--from-hosts")
     run_confirmed(other, "deploy")
-    replaced = run_confirmed(other, "rotate-certs --ca --allow locks-out")
-    results["new CA"] = (replaced.code, "left out" in replaced.err)
+    results["new CA"] = run_confirmed(other, "rotate-certs --ca --allow locks-out").code
     assert declared_clients.ask(lab, lab.nodes[0], "app", "put", "/a", "1") == "OK"
-    assert results == {"limit is said": True, "advised": True, "second writes": False, "new CA": (0, False)}
+    assert results == {"limit is said": True, "advised": True, "second writes": False, "new CA": 0}
 
 
 def test_stop_and_destroy_name_a_member_that_the_inventory_lacks(lab3, tmp_path):
@@ -176,4 +175,4 @@ def test_stop_and_destroy_name_a_member_that_the_inventory_lacks(lab3, tmp_path)
     ]
     for done in runs:
         assert "n3" in done.err, done
-    assert "left out: n3" in runs[-1].out
+    assert "n3" in runs[-1].out

@@ -1,15 +1,17 @@
 """Tasks run with an inventory that lacks a change which was made from another folder.
 
 A folder is an operator's directory, with the inventory, the certificate store and the journal. `folders.copy` returns the
-same cluster as it is run from a copy of that folder, which then misses all later changes. A task warns with REVERTS if it
-would undo such a change.
+same cluster as it is run from a copy of that folder, which then misses all later changes. A task that would undo such a
+change names the operator who made it.
 """
 
+import re
 import shutil
 
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.plan.journal import operator
 from tests import exit_codes
 from tests.cluster import adopting, declared_clients, drive, folders, saved_cluster
 from tests.cluster.folders import assert_refused, run_with_confirm
@@ -23,12 +25,10 @@ def test_a_new_checkout_rolls_a_setting_back_and_says_whose_it_was(lab3, tmp_pat
     saved_cluster.restore(lab3)
     checkout = folders.copy(lab3, tmp_path / "checkout", "*.jsonl")  # without the journal
     drive.edit(lab3, settings="{quota-backend-bytes: 4294967296}")
-    assert "REVERTS" not in drive.deploy(lab3).err
+    assert operator() not in drive.deploy(lab3).err
 
     assert drive.must(checkout, "rotate-certs", "--if-needed", "-y").err == ""
-    drive.assert_line(
-        drive.deploy(checkout), "REVERTS", "quota-backend-bytes", "4294967296", "with deploy on"
-    )
+    drive.assert_line(drive.deploy(checkout), operator(), "quota-backend-bytes", "4294967296")
     assert "4294967296" not in execute(lab3.nodes[0], "systemctl cat etcd")
     assert drive.document(lab3, "status")["advice_codes"] == ["inventory-outdated"]
 
@@ -37,7 +37,7 @@ def test_a_new_checkout_rolls_a_setting_back_and_says_whose_it_was(lab3, tmp_pat
     drive.edit(newer, settings="{quota-backend-bytes: 3221225472}")
     assert drive.document(newer, "status")["advice_codes"] == []
     planned = drive.run(newer, "plan")
-    assert (planned.code, "REVERT" in planned.out + planned.err) == (exit_codes.CHANGES, False), planned
+    assert (planned.code, operator() in planned.out + planned.err) == (exit_codes.CHANGES, False), planned
 
 
 @pytest.mark.preinstalled
@@ -53,10 +53,9 @@ def test_client_unknown_to_this_folder_loses_its_access_only_with_allow(lab_fact
     shutil.copytree(lab.state / "certs", old.state / "certs", symlinks=True)
 
     with drive.assert_untouched(lab, but="/var/lib/etcd/member"):
-        refused = drive.run(old, "deploy", "--confirm", lab.name)
-    assert refused.code == exit_codes.REFUSED, refused
-    drive.assert_line(refused, "REVERTS", "`clients.app`")
-    drive.assert_line(refused, f"give --confirm {lab.name} --allow locks-out --allow reverts-access (")
+        refused = drive.ends(old, exit_codes.REFUSED, "deploy", "--confirm", lab.name)
+    drive.assert_line(refused, "reverts-access", "clients.app")
+    assert re.findall(r"--allow ([\w-]+)", refused.json()["hint"]) == ["locks-out", "reverts-access"]
     assert_refused(old, "inventory-outdated", "restore", "--from", "latest", "--confirm", lab.name)
     assert declared_clients.ask(lab, lab.nodes[0], "app", "put", "/app/a", "1") == "OK"
     run_with_confirm(old, "deploy", "--allow", "locks-out", "--allow", "reverts-access")
@@ -65,7 +64,7 @@ def test_client_unknown_to_this_folder_loses_its_access_only_with_allow(lab_fact
     assert_refused(lab, "store-outdated", "deploy", "-y")
     shutil.rmtree(lab.state / "certs")
     shutil.copytree(old.state / "certs", lab.state / "certs", symlinks=True)
-    drive.assert_fails(lab, exit_codes.REFUSED, "`clients.app` was removed", "--allow reverts-access")
+    drive.assert_line(drive.ends(lab, exit_codes.REFUSED, "deploy", "-y"), "reverts-access", "clients.app")
 
 
 def test_after_an_upgrade_the_advice_is_no_downgrade(lab_factory, tmp_path):
@@ -79,7 +78,7 @@ def test_after_an_upgrade_the_advice_is_no_downgrade(lab_factory, tmp_path):
     assert "downgrade" not in str(error)
 
     drive.edit(old, version='"3.6.18"')
-    assert "REVERTS" not in drive.must(old, "plan").out
+    assert operator() not in drive.must(old, "plan").out
 
 
 def test_a_restore_does_not_bring_plain_http_back(lab_factory, tmp_path):
@@ -93,7 +92,7 @@ def test_a_restore_does_not_bring_plain_http_back(lab_factory, tmp_path):
         run_with_confirm(lab, "deploy")
 
         restore = ("restore", "--from", "latest", "--confirm", lab.name)
-        assert "`tls.clients` was set to on" in assert_refused(old, "inventory-outdated", *restore)["error"]
+        assert "tls.clients" in assert_refused(old, "inventory-outdated", *restore)["error"]
 
         # Without the host's record of that change, the difference in TLS still refuses.
         execute(lab.nodes[0], "rm /var/lib/etcdctl-remote/last-change; systemctl stop etcd")

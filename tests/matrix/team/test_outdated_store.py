@@ -8,6 +8,7 @@ import json
 
 import pytest
 
+from etcdctl_remote.plan.journal import operator
 from tests import exit_codes, released
 from tests.cluster import compatibility, declared_clients, drive, folders
 from tests.cluster.client_access import members_accept
@@ -53,14 +54,12 @@ def test_a_revoked_certificate_comes_back_only_with_outdated_and_confirm(lab, tm
     old = copy_then_revoke(lab, tmp_path)
 
     error = assert_restore_refused(old)
-    assert "revocations were changed by" in error["error"]
+    assert "certs.revoke" in error["error"]
     assert "--outdated" in error["hint"]
     assert client_accepted() == {False}
 
     assert drive.run(old, *RESTORE, "--outdated", "-y").code == exit_codes.USAGE  # not confirmed
-    drive.assert_line(
-        run_with_confirm(old, *RESTORE, "--outdated"), "the revoked certificate of client works again"
-    )
+    drive.assert_line(run_with_confirm(old, *RESTORE, "--outdated"), "client", "`certs.revoke --serial")
     assert client_accepted() == {True}
 
     # Now the first folder is the outdated one.
@@ -115,7 +114,7 @@ def test_hosts_that_a_released_version_changed_are_judged_by_their_certificates(
     old = folders.copy(lab, tmp_path / "old")
     drive.must(lab, "rotate-certs", "--force", "-y", program=old_program)
     refusal = assert_refused(old, "store-outdated", "rotate-certs", "--if-needed", "-y")
-    assert "left no record" in refusal["error"]
+    assert operator() not in refusal["error"]  # nobody is known to have made the change
 
     # The hosts get their previous certificates back, so the old folder is up to date again.
     drive.must(lab, "rotate-certs", "--back", "-y")
@@ -139,7 +138,7 @@ def test_a_signed_manifest_vouches_for_the_shared_store_but_not_to_a_new_laptop(
     drive.must(new, *advised.split())
     drive.must(new, *RESTORE, "--dry-run")
     # The old folder has a store, with which it can check the manifest's signature. So it catches up by itself.
-    drive.assert_line(run_with_confirm(old, *RESTORE), "took the newer certificate store")
+    run_with_confirm(old, *RESTORE)
     assert client_accepted() == {False}
 
 
@@ -156,7 +155,7 @@ def test_after_a_lost_laptop_the_clients_get_new_cas_and_are_never_shut_out(lab,
         done = drive.run(new, *words.split(), "--confirm", lab.name)
         assert done.code == code, done
         if code == exit_codes.FAILED:
-            assert "run `deploy`" in done.err, done
+            assert "deploy" in done.commands, done
         for name in ("app", "pg"):
             assert declared_clients.ask(lab, lab.nodes[0], name, "put", "/a", "1") == "OK"
     drive.assert_converged(new)

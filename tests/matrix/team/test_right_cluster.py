@@ -20,11 +20,19 @@ def backups_that_count(lab):
     return [backup["name"] for backup in store["backups"] if backup["agreement"]["verdict"] in COUNTING]
 
 
+def assert_names_the_recovery(text):
+    assert all(value in text for value in ("n2", "n3", "recover")), text
+
+
+def first_advice(lab):
+    status = drive.run(lab, "status", "-o", "json").json()
+    return status["advice_codes"][0], status["advice"][0]
+
+
 def assert_backup_does_not_count(lab, *flags):
     before = backups_that_count(lab)
-    done = drive.run(lab, "backup", *flags)
-    assert done.code == exit_codes.FAILED, done
-    drive.assert_line(done, "does not count", "n2 and n3", "with recover on")
+    done = drive.ends(lab, exit_codes.FAILED, "backup", *flags)
+    assert_names_the_recovery(done.json()["agreement"]["why"])
     assert backups_that_count(lab) == before
 
 
@@ -55,16 +63,18 @@ def test_members_that_a_recovery_left_out_are_not_taken_for_the_cluster(lab3, tm
     assert_backup_does_not_count(old, "--node", "n2", "--accept")
     with drive.assert_untouched(lab3, but="/var/lib/etcd/member"):
         for words in (("deploy", "-y"), ("deploy", "--dry-run"), ("compact", "--revision", "2", "-y")):
-            error = assert_refused(old, "several-clusters", *words)
-            assert "n2 and n3 were left out" in error["error"]
+            assert_names_the_recovery(assert_refused(old, "several-clusters", *words)["error"])
     assert declared_clients.users(n1) == users
-    status = drive.run(old, "status", "-o", "json").json()
-    assert "n2 and n3 were left out" in status["advice"][0]
+    code, advice = first_advice(old)
+    assert code == "several-clusters"
+    assert_names_the_recovery(advice)
 
     # Now only the members that were left out answer.
     execute(n1, "systemctl stop etcd")
     assert_backup_does_not_count(old)
-    assert "an old history" in drive.run(old, "status", "-o", "json").json()["advice"][0]
+    code, advice = first_advice(old)
+    assert code == "several-clusters"
+    assert "`replace-node --name n1`" in advice
     assert_refused(old, "gives-up-writes", "replace-node", "--name", "n1", "--confirm", lab3.name)
 
     # The advised repair runs, and backups count beside the stopped members.
@@ -125,7 +135,7 @@ def test_after_a_move_the_old_inventory_is_called_outdated(lab3, tmp_path):
 
         status = drive.run(old, "status", "-o", "json").json()
         assert status["advice_codes"][0] == "inventory-outdated", status["advice"]
-        assert "`nodes.n3` was moved" in status["advice"][0]
+        assert "nodes.n3" in status["advice"][0]
         assert "`readdress" not in str(status["advice"])
         assert "`readdress" not in drive.run(old, "members").out
     finally:

@@ -42,9 +42,7 @@ def test_a_new_laptop_gets_the_store_from_each_location_and_a_dead_one_holds_up_
 
     # The object store is gone now.
     before = drive.certificates(lab)
-    renewed = drive.run(lab, "rotate-certs", "--force", "-y")
-    assert renewed.code == exit_codes.FAILED, renewed
-    assert "NOT SHARED" in renewed.err, renewed
+    assert "deploy" in drive.ends(lab, exit_codes.FAILED, "rotate-certs", "--force", "-y").commands
     assert drive.certificates(lab) != before
     assert "store-not-shared" in drive.document(lab, "status")["advice_codes"]
 
@@ -63,9 +61,8 @@ def test_an_old_inventory_does_not_put_the_store_into_a_backup_for_a_former_coll
     drive.deploy(lab)
 
     # The cron job's inventory still names the former colleague.
-    done = drive.run(cron, "backup", "--with-pki", "-o", "json")
-    assert done.code == exit_codes.FAILED
+    done = drive.ends(cron, exit_codes.FAILED, "backup", "--with-pki")
     assert done.json()["pki"] == ""
     assert done.json()["problem_codes"] == ["inventory-outdated"]
     # `deploy -y` would share the store with that colleague again.
-    drive.assert_fails(cron, exit_codes.REFUSED, "ALL FUTURE SECRETS", "--allow reverts-access")
+    drive.assert_line(drive.ends(cron, exit_codes.REFUSED, "deploy", "-y"), "reverts-access", "pki.shared")

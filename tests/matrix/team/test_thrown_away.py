@@ -20,9 +20,7 @@ def test_a_job_founds_no_cluster_that_nobody_meant(lab_factory, tmp_path, monkey
     def job(line, code=0, **sections):
         """Run a task on a commit with these sections."""
         repository.commits.append(yaml.safe_dump(repository.inventory | sections))
-        done = drive.run(repository.checkout(), *line.split(), "-o", "json")
-        assert done.code == code, done
-        return done.json()
+        return drive.ends(repository.checkout(), code, *line.split()).json()
 
     def refusal(line="deploy --yes", **sections):
         with drive.assert_untouched(lab):
