@@ -207,8 +207,8 @@ class Restored:
         after = self.shop.identities()
         assert after.keys() == self.before.keys()
         replaced = {name for name, identity in self.before.items() if after[name] != identity}
-        line = "".join(re.findall("their controllers have replaced these objects: .*", self.output))
-        named = re.findall(r"(ReplicaSet|ControllerRevision)/([\w-]+)", line)
+        warnings = "\n".join(re.findall("^warning: .*", self.output, re.M))
+        named = re.findall(r"(ReplicaSet|ControllerRevision)/([\w-]+)", warnings)
         assert replaced == {f"{kind.lower()}s/{name}" for kind, name in named}
 
         with_owners = {
@@ -219,7 +219,7 @@ class Restored:
         assert len(with_owners - replaced) >= 600
         assert self.shop.get("persistentvolumeclaims", "data-db-0")["status"]["phase"] == "Bound"
 
-        again = "with" if "Write them once more" in self.output else "without"
+        again = "with" if "Write them once more" in self.output else "without"  # a step's title
         return (
             f"{len(after) - len(replaced)} of {len(after)} objects have their UIDs, "
             f"{len(with_owners - replaced)} of them with owners; {again} a second write; "

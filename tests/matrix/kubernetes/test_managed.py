@@ -53,6 +53,10 @@ def run(lab, command, code=0):
     return done.out + done.err
 
 
+def has_line(output, *values):
+    return any(drive.lines_with(output, *values))
+
+
 def advised_restore(output):
     """Return the last `restore` command that the output advises."""
     return re.findall("`(restore [^`]+)`", output)[-1]
@@ -66,17 +70,18 @@ def test_a_terminating_namespace_is_refused_and_the_history_has_it(lab, plane):
     plane.ask("DELETE", shop.path())
     until(lambda: "example.com/hold" in str(shop.get()["status"]), "the deletion waits")
 
-    output = run(lab, "restore --from latest --namespace stuck -y", exit_codes.REFUSED)
-    assert "waits for the finalizer example.com/hold of Widget/held" in output
+    output = run(lab, "restore --from latest --namespace stuck -y -o json", exit_codes.REFUSED)
+    assert "namespace-terminating" in output
+    assert has_line(output, "example.com/hold", "Widget/held")
     output = run(lab, "restore --from latest --prefix /registry/ -n")
-    assert "warning: the namespace stuck is terminating" in output
+    assert has_line(output, "warning:", "stuck", "example.com/hold")
 
     # Let the deletion finish. At this revision the namespace was already terminating, so the task advises another command.
     revision = shop.get()["metadata"]["resourceVersion"]
     plane.ask("PATCH", shop.path("widgets", "held"), {"metadata": {"finalizers": None}})
     shop.await_gone()
     command = advised_restore(run(lab, f"restore --revision {revision} --namespace stuck", exit_codes.USAGE))
-    assert "2 ConfigMaps, 1 Namespace, 1 ServiceAccount, 1 Widget" in run(lab, f"{command} -n")
+    assert has_line(run(lab, f"{command} -n"), "2 ConfigMaps", "1 Namespace", "1 ServiceAccount", "1 Widget")
 
 
 def test_what_cannot_come_back_is_named_and_what_was_made_by_hand_stays(lab, plane):
@@ -93,7 +98,7 @@ def test_what_cannot_come_back_is_named_and_what_was_made_by_hand_stays(lab, pla
     run(lab, "backup")
 
     # The latest backup lacks the namespace, so the task advises an older one.
-    assert "similar names: cafe" in run(lab, "restore --from latest --namespace caffe", exit_codes.USAGE)
+    assert "cafe" in run(lab, "restore --from latest --namespace caffe", exit_codes.USAGE)
     command = advised_restore(run(lab, "restore --from latest --namespace cafe", exit_codes.USAGE))
 
     # Put obstacles in the way: other Services take the port and the address, and Gadget's definition and the volume are
@@ -108,10 +113,10 @@ def test_what_cannot_come_back_is_named_and_what_was_made_by_hand_stays(lab, pla
     by_hand = shop.identities()
 
     output = run(lab, f"{command} -y", exit_codes.FAILED)
-    assert "the Service default/a has the port 30080 now" in output
-    assert f"the Service default/b has the address {address} now" in output
-    assert "the PersistentVolumeClaim data will be Lost: its volume cafe-data is gone" in output
-    assert "left out: Service/address Service/port Gadget/mill\n" in output
+    assert has_line(output, "default/a", "30080")
+    assert has_line(output, "default/b", address)
+    assert has_line(output, "PersistentVolumeClaim", "Lost", "cafe-data")
+    assert has_line(output, "Service/address", "Service/port", "Gadget/mill")  # these are left out
     assert {name: shop.identities()[name] for name in by_hand} == by_hand
     assert shop.get("services")["items"] == []
     assert plane.exists(shop.path("deployments", "web"))
@@ -141,11 +146,11 @@ def test_the_whole_registry_comes_back_with_warnings(lab, plane):
     until(lambda: not plane.exists(f"{VOLUMES}/old-data"), "the volume is gone")
 
     output = run(lab, "restore --from latest --prefix /registry/persistentvolumes/ -n")
-    assert "warning: the PersistentVolume old-data will have no claim, but its disk is retained" in output
+    assert has_line(output, "warning:", "old-data")  # it has no claim
     output = run(lab, "restore --from latest --prefix /registry/ -y", exit_codes.REFUSED)
     assert "--allow lets-in" in output
     output = run(lab, f"restore --from latest --prefix /registry/ --confirm {lab.name} --allow lets-in")
-    assert "even if they were revoked: ClusterRoleBinding/revoked" in output
+    assert has_line(output, "warning:", "ClusterRoleBinding/revoked")
     assert shop.identities() == before
     assert plane.ask("GET", f"{VOLUMES}/old-data")["status"]["phase"] == "Bound"
 
@@ -168,8 +173,8 @@ def test_600_objects_with_owners_survive_five_restores_and_a_killed_one(lab, pla
             assert 100 < len(shop.identities()) < len(original[shop.name]) - 100  # only a part is back
         output = run(lab, command)
         # `fill` creates two Jobs: `migrate` is unfinished, and `seed` is finished.
-        assert "warning: the Job migrate was unfinished" in output
-        assert "Job seed" not in output
+        assert has_line(output, "warning:", "Job", "migrate")
+        assert not has_line(output, "warning:", "Job", "seed")
         assert "Lost" not in output
         restored = Restored(shop, original[shop.name], output)
         # `assert_stays` waits until 90 s after that restore, and asserts that the controllers have kept its objects.

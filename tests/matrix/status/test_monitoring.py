@@ -47,8 +47,8 @@ def assert_dashboard_filled_and_no_alert(server, folder):
 def test_a_port_without_tls_needs_no_certificate(lab_factory, tmp_path):
     lab = lab_factory(version="3.5.37")
     drive.edit(lab, ports="{metrics: {port: 2381, tls: false}}")
-    drive.assert_line(drive.deploy(lab), ":2381", "without a certificate", "no keys or values")
-    assert "without a certificate" not in drive.deploy(lab).err  # only the first deploy warns
+    drive.assert_line(drive.deploy(lab), ":2381", "/metrics")
+    assert "/metrics" not in drive.deploy(lab).err  # only the first deploy warns of the open port
     assert "certs.issue" not in drive.must(lab, "monitoring", "--out", str(tmp_path)).out
     with prometheus.scraping(tmp_path) as server:
         assert_dashboard_filled_and_no_alert(server, tmp_path)

@@ -15,7 +15,7 @@ def test_versions_reports_newer_patches_and_works_without_the_site(lab_factory: 
     lab = lab_factory(nodes=1)
     newer = f"3.6.{versions.newest('3.6').patch + 1}"
     # The lab's inventory names a local archive, so at first there is no site to ask.
-    assert "the inventory has `release.archive`" in drive.must(lab, "versions").out
+    assert "release.archive" in drive.document(lab, "versions")["published"]["error"]
 
     # A patch exists if the site has its SHA256SUMS. No archive is downloaded, so the hashes here are made up.
     site = Mirror({f"/v{newer}/SHA256SUMS": f"{'0' * 64}  etcd-v{newer}-linux-amd64.tar.gz\n".encode()})
@@ -27,8 +27,7 @@ def test_versions_reports_newer_patches_and_works_without_the_site(lab_factory: 
         finally:
             server.shutdown()
     assert published == {"url": site.url, "newer": {"3.6": newer}, "error": ""}
-    assert f"{site.url} has etcd {newer}" in done.out
+    assert list(drive.lines_with(done.out, site.url, newer))
 
     # The site is gone now.
-    done = drive.must(lab, "versions")
-    assert list(drive.lines_with(done.out, "cannot tell whether newer patches exist", "Connection refused"))
+    assert "Connection refused" in drive.must(lab, "versions").out  # the system's words

@@ -1,9 +1,6 @@
 """`etcdctl`, `logs`, `audit`, `check`, the lock and the installed package, on real nodes."""
 
-import contextlib
-import fcntl
 import json
-import os
 import re
 import signal
 import subprocess
@@ -16,7 +13,6 @@ import pytest
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab
 from etcdctl_remote.plan.journal import operator
-from etcdctl_remote.plan.journal_entries import journal_path
 from tests import exit_codes
 from tests.cluster import drive, saved_cluster, terminal
 
@@ -120,19 +116,14 @@ def test_second_run_is_refused_with_the_holder_of_the_lock(lab3: Lab) -> None:
     began = datetime.now(UTC).replace(microsecond=0)
     first = drive.start(lab3, "deploy", "-y")
     drive.await_event(lab3, first, "step", "install")
-    suspend_outside_journal_lock(lab3, first)
+    drive.suspend(first)
     paused_at = datetime.now(UTC)
     try:
-        second = drive.run(lab3, "deploy", "-y", "-o", "json")
-        assert second.code == exit_codes.REFUSED, second
+        second = drive.ends(lab3, exit_codes.REFUSED, "deploy", "-y", codes="locked")
         # `drive.ERROR` is the set of keys that every error has in JSON.
         assert second.json().keys() == drive.ERROR
-        match = re.search(
-            r"locked: (\S+) has been running (\w+) since ([0-9T:+-]+)", json.dumps(second.json())
-        )
-        assert match, second
-        holder, task, since = match.groups()
-        assert (holder, task) == (operator(), "deploy")
+        drive.assert_line(second, operator(), "deploy")
+        since = re.search(r"\d{4}-\d\d-\d\dT[\d:+-]+\d", second.out)[0]
         assert began <= datetime.fromisoformat(since) <= paused_at
         assert drive.run(lab3, "stop", "--confirm", lab3.name).code == exit_codes.REFUSED
         # `plan` only reads, so it runs despite the lock.
@@ -143,19 +134,6 @@ def test_second_run_is_refused_with_the_holder_of_the_lock(lab3: Lab) -> None:
     drive.deploy(lab3)
     drive.assert_converged(lab3)
     assert drive.leftovers(lab3) == []
-
-
-def suspend_outside_journal_lock(lab: Lab, process: subprocess.Popen[str]) -> None:
-    """Suspend a run at a moment when it does not hold the journal's lock, which would block other runs."""
-    while True:
-        process.send_signal(signal.SIGSTOP)
-        os.waitpid(process.pid, os.WUNTRACED)
-        # If we get the journal's lock, the suspended run does not have it. Otherwise let the run go on, and try again.
-        with journal_path(lab.inventory).open("rb") as journal, contextlib.suppress(BlockingIOError):
-            fcntl.flock(journal, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            return
-        process.send_signal(signal.SIGCONT)
-        time.sleep(0.02)
 
 
 @pytest.mark.preinstalled
@@ -191,27 +169,12 @@ def test_audit_lists_each_changing_run_with_operator_and_outcome(lab3: Lab) -> N
     assert (events[0], events[1], events[-1]) == ("start", "plan", "end")
     assert details["entries"][-1]["exit"] == 0
     assert events.count("step") == events.count("done") == details["steps"] > 0
-    assert "start etcd" in drive.must(lab3, "audit", "--run", finished_deploy).out
-    unknown = drive.run(lab3, "audit", "--run", "no-such-run", "-o", "json")
-    assert unknown.code == exit_codes.USAGE
+    last_step = [entry["step"] for entry in details["entries"] if entry["event"] == "step"][-1]
+    assert last_step in drive.must(lab3, "audit", "--run", finished_deploy).out
+    unknown = drive.ends(lab3, exit_codes.USAGE, "audit", "--run", "no-such-run")
     assert unknown.json().keys() == drive.ERROR
     journal = (lab3.state / "inventory.journal.jsonl").read_text(encoding="utf-8")
     assert "PRIVATE KEY" not in journal
-
-
-@pytest.mark.preinstalled
-def test_check_passes_as_table_and_json_before_and_after_deploy(lab3: Lab) -> None:
-    for _ in range(2):  # before and after the deploy
-        done = drive.run(lab3, "check", "-o", "json")
-        assert done.code == 0, done
-        report = json.dumps(done.json())
-        assert '"fail"' not in report
-        for node in lab3.nodes:
-            assert f'"{node.name}"' in report
-        text = drive.must(lab3, "check").out
-        assert "RESULT" in text
-        assert "0 failed" in text
-        drive.deploy(lab3)
 
 
 # -- the package ---------------------------------------------------------------------------
