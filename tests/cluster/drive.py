@@ -346,6 +346,11 @@ def get(node: LabNode, key: str) -> str:
     return execute(node, 'etcdctl.sh get --print-value-only "$1"', key).strip()
 
 
+def stop_members(*nodes: LabNode) -> None:
+    """Stop etcd on these nodes by hand."""
+    each(nodes, lambda node: execute(node, "systemctl stop etcd"))  # systemd's words
+
+
 def pids(lab: Lab) -> dict[str, int]:
     """Return the process id of etcd on each node, 0 where it does not run."""
     outputs = each(lab.nodes, lambda node: execute(node, "systemctl show -P MainPID etcd.service"))

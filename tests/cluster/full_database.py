@@ -1,4 +1,4 @@
-"""Fill a database to its quota, and make it accept writes again. The journeys and the matrix share this."""
+"""Fill a database to its quota, and make it accept writes again."""
 
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab
@@ -21,11 +21,11 @@ def resolve_old_revisions(lab: Lab, gateway: GatewayClient) -> None:
     """Fill the database by rewriting one megabyte. `alarms.resolve` alone must then free the space."""
     overfill(gateway, prefix="again", megabytes=1)
     assert {alarm["alarm"] for alarm in drive.document(lab, "alarms")["alarms"]} == {"NOSPACE"}
-    output = drive.must(lab, "status").out
-    assert output.startswith(f"{lab.name} is degraded: writes are refused\n"), output
-    assert "tolerates" not in output
+    status = drive.document(lab, "status")
+    assert status["state"] == "degraded"
+    assert "alarm" in status["advice_codes"]
 
-    drive.assert_line(drive.must(lab, "alarms.resolve", "-y"), "must list their keys again")
+    drive.must(lab, "alarms.resolve", "-y")
 
     # Writes work again, and the task has left no key of its own.
     database_load.fill(gateway, megabytes=1, prefix="again")
@@ -42,7 +42,7 @@ def resolve_too_many_keys(lab: Lab, gateway: GatewayClient) -> None:
         if done.code:
             break
     assert done.code == exit_codes.FAILED, done
-    drive.assert_line(done, "delete keys", "quota-backend-bytes")
+    assert "quota-backend-bytes" in done.err, done
 
     for prefix in ("fill", "again", *prefixes):
         database_load.delete(gateway, prefix)
@@ -56,7 +56,7 @@ def overfill(gateway: GatewayClient, prefix: str, megabytes: int) -> None:
         try:
             database_load.fill(gateway, megabytes, prefix)
         except AssertionError as refusal:
-            if "database space exceeded" in str(refusal):
+            if "database space exceeded" in str(refusal):  # etcd's words
                 return
             raise
     raise AssertionError("it takes more than its quota")

@@ -168,7 +168,7 @@ def _install_package(node, installer, packages):
     debian_packages.offer(node, packages)
     execute(node, "apt-get update -qq && apt-get install -qq -y etcd-server etcd-client >/dev/null 2>&1")
     wipe = "" if installer.first_data else "; rm -rf /var/lib/etcd/default"
-    execute(node, f"systemctl stop etcd{wipe}")
+    execute(node, f"systemctl stop etcd{wipe}")  # systemd's words
 
 
 def _install(lab, node, installer, files):

@@ -115,11 +115,12 @@ def kill_deploy_when_all_did(lab: Lab, step: str) -> None:
 
 def assert_kill_is_named(lab: Lab, task: str) -> None:
     """Assert that `status` names the unfinished work or the killed task, or that `plan` is empty."""
-    if all("accepts its settings" in entry["step"] for entry in last_run(lab) if entry["event"] == "done"):
+    steps = [entry["step"] for entry in last_run(lab) if entry["event"] == "done"]
+    if all("accepts its settings" in step for step in steps):  # a step's title
         return  # a trial changes nothing, and the record may not be written yet
     status = drive.run(lab, "status", "-o", "json")
     said = status.out + status.err
-    if "unfinished" not in said and f"`{task}" not in said:
+    if "unfinished" not in said and f"`{task}" not in said:  # a part of several codes, and a command
         plan = drive.run(lab, "plan")
         assert plan.code == 0, f"{status}\n{plan}"
 

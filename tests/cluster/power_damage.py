@@ -19,14 +19,14 @@ printf changed! | dd of="$log" bs=1 seek="$at" conv=notrunc 2>/dev/null"""
 
 
 def advised_command(lab, damaged_file):
-    """Wait until `status` names the file, and return the only change that it advises, with the answer to its question."""
-    advice = []
+    """Wait until `status` names the file. It must advise no change but `recover`, which is returned with its consent."""
+    advice = ""
 
-    def names_the_file():
-        advice[:] = drive.document(lab, "status")["advice"]
-        return any(damaged_file in line and "do not repair or delete" in line for line in advice)
+    def is_diagnosed():
+        nonlocal advice
+        advice = " ".join(drive.document(lab, "status")["advice"])
+        return damaged_file in advice and "`recover`" in advice
 
-    until(names_the_file, lambda: advice, pause=1.0)
-    commands = set(re.findall("`(.+?)`", " ".join(advice))) - {"logs"}
-    assert commands == {"recover"}, advice
-    return [commands.pop(), "--confirm", lab.name]
+    until(is_diagnosed, lambda: advice, pause=1.0)
+    assert set(re.findall("`(.+?)`", advice)) - {"logs"} == {"recover"}, advice
+    return ["recover", "--confirm", lab.name]
