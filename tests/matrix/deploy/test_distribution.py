@@ -24,7 +24,8 @@ def test_the_package_is_unpacked_and_its_rebuild_is_rolled_out(lab_factory, tmp_
     offer_on_mirrors(lab, packages, VERSIONS[os])
 
     # The programs come from the package, which is not installed.
-    assert f"offers etcd {VERSIONS[os]}" in drive.must(lab, "check").out
+    checks = drive.document(lab, "check")["result"]
+    assert any(VERSIONS[os] in row["message"] for row in checks if row["check"] == "release")
     drive.deploy(lab)
     assert set(invariants.running_releases(lab).values()) == {VERSIONS[os]}
     assert execute(lab.nodes[0], "dpkg -l 'etcd*' 2>/dev/null; ls /usr/bin/etcd* 2>/dev/null; :") == ""
@@ -35,7 +36,7 @@ def test_the_package_is_unpacked_and_its_rebuild_is_rolled_out(lab_factory, tmp_
     rebuilt = debian_packages.rebuild(packages, tmp_path)
     offer_on_mirrors(lab, rebuilt, VERSIONS[os])
     each(lab.nodes, lambda node: execute(node, "apt-get update -qq"))
-    assert "a newer build" in drive.must(lab, "versions").out
+    assert "deploy" in drive.ends(lab, 0, "versions", codes="newer-patch").commands
     assert drive.run(lab, "plan").code == exit_codes.CHANGES
     before = drive.pids(lab)
     clients.equip(lab, tmp_path)
@@ -48,7 +49,7 @@ def test_the_package_is_unpacked_and_its_rebuild_is_rolled_out(lab_factory, tmp_
 
     offer_on_mirrors(lab, packages, VERSIONS[os])
     # The mirrors offer the older build again, and the newer one stays.
-    assert "nothing to do" in drive.deploy(lab).out, "a mirror that is behind takes nothing back"
+    drive.assert_converged(lab)
 
 
 def test_upgrade_takes_the_version_that_the_hosts_offer(lab3):
@@ -57,15 +58,14 @@ def test_upgrade_takes_the_version_that_the_hosts_offer(lab3):
     drive.put(lab3.nodes[0], "precious", "kept")
 
     # Debian 12 does not offer 3.5.
-    refused = drive.run(lab3, "upgrade", "--to", "3.5.16", "--confirm", lab3.name)
-    assert refused.code == exit_codes.USAGE, refused
-    assert "offers etcd 3.4.23" in refused.err, refused
+    upgrade = ("upgrade", "--to", "3.5.16", "--confirm", lab3.name)
+    drive.ends(lab3, exit_codes.USAGE, *upgrade, naming=["3.4.23"])
 
     # Debian 13 does.
     offer_on_mirrors(lab3, download("debian13"), "3.4.23")
     drive.must(lab3, "check")
     assert "`upgrade --to 3.5.16`" in drive.must(lab3, "versions").out
-    drive.must(lab3, "upgrade", "--to", "3.5.16", "--confirm", lab3.name, "--allow", "known-bugs")
+    drive.must(lab3, *upgrade, "--allow", "known-bugs")
     assert set(invariants.running_releases(lab3).values()) == {"3.5.16"}
     assert drive.get(lab3.nodes[2], "precious") == "kept"
     drive.assert_converged(lab3)
@@ -78,5 +78,6 @@ def test_a_package_that_differs_from_the_mirrors_list_is_not_unpacked(lab3):
         lab3.node("n2"),
         f"printf x | dd of=$(echo {MIRROR}/etcd-server*) bs=1 seek=100000 conv=notrunc status=none",
     )
-    drive.assert_fails(lab3, exit_codes.FAILED, "n2", "Hash Sum mismatch")
+    failed = drive.ends(lab3, exit_codes.FAILED, "deploy", "-y")
+    assert "Hash Sum mismatch" in failed.hosts["n2"]  # apt's words
     assert execute(lab3.node("n2"), "ls -A /opt/etcd") == ""

@@ -38,7 +38,9 @@ def test_first_start_is_refused_if_a_drop_in_clears_a_required_key(lab3: Lab) ->
     clear_by_drop_in(first, "ExecStartPre")
     clear_by_drop_in(second, "EnvironmentFile")
     with drive.assert_untouched(lab3):
-        drive.assert_fails(lab3, exit_codes.REFUSED, f"{DROPIN}:ExecStartPre=", f"{DROPIN}:EnvironmentFile=")
+        refused = drive.ends(lab3, exit_codes.REFUSED, "deploy", "-y")
+    assert f"{DROPIN}:ExecStartPre=" in refused.hosts["n1"]
+    assert f"{DROPIN}:EnvironmentFile=" in refused.hosts["n2"]
 
     # Without those lines, the deploy works.
     for node in (first, second):

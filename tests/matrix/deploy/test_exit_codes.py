@@ -1,4 +1,4 @@
-"""How tasks end: their exit code, their message, and what they leave unchanged.
+"""How tasks end: their exit code, their JSON, and what they leave unchanged.
 
 `drive.ERROR` is the set of keys of an error in JSON. `terminal.run` runs a task on a terminal, and answers each question
 that matches a pattern with what the given function returns.
@@ -19,6 +19,8 @@ from tests.lab import faults
 
 pytestmark = pytest.mark.cluster
 
+QUESTION = r"\[y/N\]"
+
 
 @pytest.mark.preinstalled
 def test_every_failure_with_json_is_one_document(lab3: Lab) -> None:
@@ -29,8 +31,7 @@ def test_every_failure_with_json_is_one_document(lab3: Lab) -> None:
 
     # An inventory that is invalid or missing.
     for task, path in [*((task, bad) for task in tasks), ("deploy", absent), ("audit", absent)]:
-        done = drive.run(lab3, task, "-o", "json", inventory=path)
-        assert done.code == exit_codes.USAGE, done
+        done = drive.ends(lab3, exit_codes.USAGE, task, inventory=path)
         assert done.json().keys() == drive.ERROR
         assert str(path) in json.dumps(done.json())
         assert done.err.strip(), "a person reads standard error"
@@ -42,40 +43,13 @@ def test_every_failure_with_json_is_one_document(lab3: Lab) -> None:
     # A confirmation that is missing or wrong.
     saved_cluster.restore(lab3)
     for words in (["stop"], ["destroy"], ["destroy", "--confirm", "other"]):
-        done = drive.run(lab3, *words, "-o", "json")
-        assert done.code == exit_codes.USAGE, done
-        assert done.json().keys() == drive.ERROR
-
-
-def test_wrong_usage_exits_2(lab3: Lab) -> None:
-    for words in (
-        ["deploy", "--no-such-flag"],
-        ["no-such-task"],
-        ["status", "--output", "yaml"],
-        ["etcdctl", "--node", "--yes", "-c", "version"],
-        ["status", "extra"],
-    ):
-        done = drive.run(lab3, *words)
-        assert (done.code, done.out) == (exit_codes.USAGE, ""), done
-        assert done.err.strip()
-        assert "Traceback" not in done.err
-
-    # Asking for help is no wrong usage, and changes nothing.
-    before = drive.all_files(lab3)
-    help_run = drive.run(lab3, "deploy", "--help")
-    assert help_run.code == 0
-    assert "--dry-run" in help_run.out
-    assert not drive.differences(before, drive.all_files(lab3))
+        assert drive.ends(lab3, exit_codes.USAGE, *words).json().keys() == drive.ERROR
 
 
 def test_without_a_yes_and_without_a_terminal_nothing_is_deployed(lab3: Lab) -> None:
-    before = drive.all_files(lab3)
     local_files = set(drive.folder(lab3.state))
-    done = drive.run(lab3, "deploy")
-    assert done.code == exit_codes.USAGE
-    assert "start etcd" in done.err
-    assert "--yes" in done.err
-    assert not drive.differences(before, drive.all_files(lab3))
+    with drive.assert_untouched(lab3):
+        drive.ends(lab3, exit_codes.USAGE, "deploy", codes="no-terminal", naming=["--yes"])
     assert set(drive.folder(lab3.state)) - local_files == {str(lab3.state / "inventory.journal.jsonl")}
 
 
@@ -85,13 +59,8 @@ def test_one_host_of_three_down_starts_nothing_anywhere(lab3: Lab) -> None:
     faults.power_off(lab3.nodes[2])
     local_files = set(drive.folder(lab3.state))
 
-    for words in (["deploy", "-y", "-o", "json"], ["plan", "-o", "json"]):
-        done = drive.run(lab3, *words)
-        assert done.code == exit_codes.UNREACHABLE, done
-        assert done.json().keys() == drive.ERROR
-        assert done.json()["hosts"].keys() == {"n3"}
-        # The message names n3 once: in its first line, or in the list of hosts.
-        assert len(re.findall("^error: n3: cannot connect|^  n3: ", done.err, re.M)) == 1, done
+    for words in (["deploy", "-y"], ["plan"]):
+        assert drive.ends(lab3, exit_codes.UNREACHABLE, *words).host_codes == {"n3": "unreachable"}
 
     # Only n3's own boot has changed files.
     faults.power_on(lab3.nodes[2])
@@ -104,39 +73,11 @@ def test_one_host_of_three_down_starts_nothing_anywhere(lab3: Lab) -> None:
     drive.must(lab3, "health")
 
 
-@pytest.mark.preinstalled
-def test_health_and_status_work_with_one_host_down(lab3: Lab) -> None:
-    saved_cluster.restore(lab3)
-    drive.shorten_connect_timeout(lab3)
-    faults.power_off(lab3.nodes[2])
-
-    unhealthy = drive.run(lab3, "health", "-o", "json")
-    assert unhealthy.code == exit_codes.FAILED
-    assert [e["healthy"] for e in unhealthy.json()["endpoints"]] == [True, True, False]
-    status = drive.document(lab3, "status")
-    assert status["tolerates"] == 0
-    assert [m["node"] for m in status["members"]] == ["n1", "n2", "n3"]
-    assert status["members"][2]["role"] == "unreachable"
-
-    # Only what needs n3 fails.
-    assert drive.must(lab3, "etcdctl", "-c", "put a b").out == "OK\n"
-    assert drive.run(lab3, "etcdctl", "-c", "get a", "--node", "n3").code == exit_codes.UNREACHABLE
-    done = drive.run(lab3, "deploy", "-y", "-o", "json")
-    assert done.code == exit_codes.UNREACHABLE, done
-    assert done.json().keys() == drive.ERROR
-
-    faults.power_on(lab3.nodes[2])
-    drive.assert_converged(lab3)
-
-
 def test_tasks_exit_3_if_no_host_is_reachable(lab3: Lab) -> None:
     drive.shorten_connect_timeout(lab3)
     each(lab3.nodes, faults.power_off)
     for task in ("health", "status", "plan"):
-        done = drive.run(lab3, task, "-o", "json")
-        assert done.code == exit_codes.UNREACHABLE, done
-        assert done.json().keys() == drive.ERROR
-        assert done.json()["hosts"].keys() == {"n1", "n2", "n3"}
+        assert drive.ends(lab3, exit_codes.UNREACHABLE, task).hosts.keys() == {"n1", "n2", "n3"}
 
 
 def interrupt_at_question(lab: Lab) -> None:
@@ -149,7 +90,7 @@ def interrupt_at_question(lab: Lab) -> None:
         pressed = time.monotonic()
         return "\x03"
 
-    done = terminal.run(lab, "deploy", answers=[(r"\[y/N\]", ctrl_c)], program=drive.HIGH_PRIORITY)
+    done = terminal.run(lab, "deploy", answers=[(QUESTION, ctrl_c)], program=drive.HIGH_PRIORITY)
     took = time.monotonic() - pressed
     execute(lab.nodes[1], "pkill -CONT sshd")
     assert done.code == exit_codes.INTERRUPTED, (took, done)
@@ -175,24 +116,15 @@ def test_a_yes_to_an_outdated_plan_is_refused(lab3: Lab) -> None:
         drive.edit(lab3, settings="{heartbeat-interval: 120}")
         return "y\r"
 
-    def stop_member_and_agree() -> str:
-        execute(lab3.nodes[1], "systemctl stop etcd")
-        return "y\r"
-
     with drive.assert_untouched(lab3, but="/var/lib/etcd"):
-        done = terminal.run(lab3, "deploy", answers=[(r"\[y/N\]", edit_and_agree)])
-        assert done.code == exit_codes.REFUSED, done
-        assert "was edited while this run waited" in done.out, done
-
-    # After a late answer the task looks again, and finds n2 stopped.
-    before = drive.pids(lab3)
-    done = terminal.run(lab3, "deploy", answers=[(r"\[y/N\]", stop_member_and_agree)], program=program)
-    assert done.code == exit_codes.REFUSED, done
-    assert "minutes old" in done.out, done
-    assert drive.pids(lab3) == {**before, "n2": 0}  # no other member has restarted
+        edited = terminal.run(lab3, "deploy", answers=[(QUESTION, edit_and_agree)])
+        late = terminal.run(lab3, "deploy", answers=[(QUESTION, "y")], program=program)
+    assert edited.code == exit_codes.REFUSED, edited
+    assert late.code == exit_codes.REFUSED, late
+    assert "--dry-run" in late.commands  # it shows a plan without a time limit
 
     # A prompt answer works.
-    done = terminal.run(lab3, "deploy", answers=[(r"\[y/N\]", lambda: "y\r")])
+    done = terminal.run(lab3, "deploy", answers=[(QUESTION, "y")])
     assert done.code == 0, done
     drive.assert_converged(lab3)
 

@@ -1,6 +1,5 @@
 """Faults before and during a first deploy. Each is reported, nothing is left half done, and a rerun completes.
 
-`drive.assert_fails` runs a task, by default `deploy -y`, and asserts its exit code and phrases of its message.
 `drive.assert_untouched` asserts that a block restarts no member, and changes no file on the nodes outside `but`. `thief` is
 the temporary unit that takes a port or disk space away.
 """
@@ -24,6 +23,7 @@ from tests.lab.fixture_types import NEWEST, LabFactory, Release
 pytestmark = pytest.mark.cluster
 
 DATA = "/var/lib/etcd"
+DEPLOY = ("deploy", "-y")
 FOREIGN_UNIT = f"""[Service]
 Type=notify
 ExecStart=/srv/etcd/etcd --name=theirs --data-dir={DATA} --log-level=error
@@ -43,20 +43,18 @@ def test_foreign_files_and_a_foreign_etcd_are_refused_and_left_alone(lab3: Lab, 
 
     # While the foreign etcd runs.
     with drive.assert_untouched(lab3, but=f"n3:{DATA}/"):
-        done = drive.assert_fails(lab3, exit_codes.REFUSED, "nothing was changed")
-    drive.assert_line(done, "n2:", DATA, "not etcd's")
-    drive.assert_line(
-        done, "n3:", f"etcd {NEWEST} from another installation is running here and has data", "/srv/etcd/etcd"
-    )
+        done = drive.ends(lab3, exit_codes.REFUSED, *DEPLOY)
+    assert done.host_codes == {"n2": "not-ours", "n3": "not-ours"}
+    assert DATA in done.hosts["n2"]
+    assert NEWEST in done.hosts["n3"]
+    assert "/srv/etcd/etcd" in done.hosts["n3"]
     assert "kept" in execute(foreign_host, "/srv/etcd/etcdctl get theirs")
 
     # While it is stopped.
     execute(foreign_host, "systemctl disable --now etcd 2>/dev/null")
     with drive.assert_untouched(lab3):
-        done = drive.assert_fails(lab3, exit_codes.REFUSED, "nothing was changed")
-    drive.assert_line(done, "n3:", DATA, "from another installation is stopped here and has data")
-    checked = drive.run(lab3, "check")
-    assert list(drive.lines_with(checked.out, " owner ", " fail ", "n3", DATA)), "check tells the same"
+        assert DATA in drive.ends(lab3, exit_codes.REFUSED, *DEPLOY, codes="not-ours").hosts["n3"]
+    assert ("n3", "owner") in _failed_checks(lab3)
     assert not (lab3.state / "certs").exists()
 
 
@@ -79,30 +77,21 @@ def test_a_bad_archive_changes_nothing(lab3: Lab, release: Release, tmp_path: Pa
     digest = hashlib.sha256(content).hexdigest()
     with drive.assert_untouched(lab3):
         # The archive is missing.
-        drive.assert_fails(lab3, exit_codes.USAGE, f"{archive}: there is no such archive", "release.archive")
-        checked = drive.run(lab3, "check", "-o", "json")
-        (failure,) = (row for row in checked.json()["result"] if row["result"] == "fail")
-        assert (checked.code, failure["node"], failure["check"]) == (exit_codes.FAILED, "laptop", "release")
-        assert f"{archive}: there is no such archive" in failure["message"]
+        drive.ends(lab3, exit_codes.USAGE, *DEPLOY, naming=[str(archive), "release.archive"])
+        assert _failed_checks(lab3) == [("laptop", "release")]
 
         # Its checksum is missing.
         archive.write_bytes(content)
-        drive.assert_fails(lab3, exit_codes.USAGE, f"{archive}: no checksum", "SHA256SUMS")
+        drive.ends(lab3, exit_codes.USAGE, *DEPLOY, naming=[str(archive), "SHA256SUMS"])
 
         # Its checksum is wrong.
         sums.write_text(f"{'0' * 64}  {good.name}\n")
-        drive.assert_fails(lab3, exit_codes.FAILED, f"expected {'0' * 64}", str(sums), f"seen     {digest}")
+        drive.ends(lab3, exit_codes.FAILED, *DEPLOY, naming=["0" * 64, str(sums), digest])
 
         # It is cut short.
         archive.write_bytes(content[: len(content) // 2])
         sums.write_text(f"{digest}  {good.name}\n")
-        drive.assert_fails(
-            lab3,
-            exit_codes.FAILED,
-            f"expected {digest}",
-            f"({len(content) // 2} bytes)",
-            "damaged or incomplete",
-        )
+        drive.ends(lab3, exit_codes.FAILED, *DEPLOY, naming=[digest, str(len(content) // 2)])
     assert not (lab3.state / "certs").exists()
 
 
@@ -112,15 +101,12 @@ def test_archive_without_etcd_fails_and_a_good_archive_then_deploys(
     good = release(NEWEST)
     wrong = tmp_path / good.name
     drive.edit(lab3, release=f'{{archive: "{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz"}}')
-    for content, expected in (
-        (b"no gzip at all", "gzip"),
-        (_archive_of(b"\x7fELF for another machine"), "run"),
-    ):
+    for content in (b"no gzip at all", _archive_of(b"\x7fELF for another machine")):
         wrong.write_bytes(content)
         (tmp_path / "SHA256SUMS").write_text(f"{hashlib.sha256(content).hexdigest()}  {good.name}\n")
-        done = drive.assert_fails(lab3, exit_codes.FAILED, "unpack", good.name, expected)
+        done = drive.ends(lab3, exit_codes.FAILED, *DEPLOY, naming=["release.sha256"])
         for node in lab3.nodes:
-            drive.assert_line(done, f"{node.name}:")
+            assert good.name in done.hosts[node.name]
             assert execute(node, "find /opt/etcd -mindepth 1 -type d") == ""
 
     wrong.write_bytes(good.read_bytes())
@@ -151,23 +137,18 @@ def test_a_taken_port_is_refused_before_the_first_change(lab3: Lab) -> None:
     with _port_taken(node, 2380):
         pid = execute(node, "systemctl show -P MainPID thief").strip()
         with drive.assert_untouched(lab3):
-            done = drive.assert_fails(lab3, exit_codes.REFUSED, "nothing was changed")
-    drive.assert_line(done, "port 2380", f"pid {pid}", "systemd-socket")
-    drive.assert_line(
-        done, "unit", "MemoryMax=lots", "Invalid memory limit", "Foo=1", ": fix it under `service`"
-    )
+            done = drive.ends(lab3, exit_codes.REFUSED, *DEPLOY, naming=["MemoryMax=lots", "Foo=1"])
+    assert all(value in done.hosts["n2"] for value in ("2380", pid, "systemd-socket")), done
     assert drive.leftovers(lab3) == []
-    assert "n2:" in done.err
     assert not (lab3.state / "certs").exists()
 
 
 def test_a_port_taken_after_the_preflight_fails_the_start(lab3: Lab) -> None:
     node = lab3.node("n2")
     with _port_taken(node, 2380, when="[ -e /opt/etcd/v* ]"):  # once the release is unpacked
-        done = drive.assert_fails(lab3, exit_codes.FAILED, "Start all members together", "ss -ltnp")
-        address = f"{node.address}:2380"
-        drive.assert_line(done, f"listen tcp {address}: bind: address already in use")
-        drive.assert_line(done, "n2:", f"another process listens on {address}")
+        done = drive.ends(lab3, exit_codes.FAILED, *DEPLOY)
+    assert f"{node.address}:2380" in done.hosts["n2"]
+    assert "sudo ss -ltnp" in done.commands
     _deploy_and_verify(lab3)
     assert drive.leftovers(lab3) == []
 
@@ -176,10 +157,9 @@ def test_a_start_that_systemd_cuts_short_is_explained(lab_factory: LabFactory) -
     """The operator's own TimeoutStartSec is too short: etcd is ready only once a leader is elected."""
     lab = lab_factory(nodes=1)
     drive.edit(lab, service="{TimeoutStartSec: 30ms}")
-    done = drive.assert_fails(lab, exit_codes.FAILED, "Start all members together")
-    drive.assert_line(done, "n1:", "systemd gave up the start before etcd was ready")
-    drive.assert_line(done, "operation timed out. Terminating.")
-    drive.assert_line(done, "remove TimeoutStartSec from `service`")
+    done = drive.ends(lab, exit_codes.FAILED, *DEPLOY)
+    assert "operation timed out. Terminating." in done.err  # systemd's words
+    assert "TimeoutStartSec" in done.json()["error"] + done.json()["hint"] + done.hosts["n1"]
     drive.edit(lab, service="{}")
     _deploy_and_verify(lab)
 
@@ -213,11 +193,9 @@ def test_a_full_disk_is_refused_before_the_first_change(small_disks: Lab) -> Non
     faults.fill(small_disks.node("n2"), "/opt", leave_kb=40 << 10)  # leaves 40 MiB
     faults.fill(small_disks.node("n3"), "/mnt/disk", leave_kb=40 << 10)
     with drive.assert_untouched(small_disks):
-        done = drive.assert_fails(small_disks, exit_codes.REFUSED, "nothing was changed")
-    opt = "only 40 MiB free on /opt"
-    data = "only 40 MiB free on /mnt/disk"
-    drive.assert_line(done, "n2:", opt, "256 MiB are needed to install etcd")
-    drive.assert_line(done, "n3:", data, "256 MiB are needed")
+        done = drive.ends(small_disks, exit_codes.REFUSED, *DEPLOY)
+    for name, disk in (("n2", "/opt"), ("n3", "/mnt/disk")):
+        assert all(value in done.hosts[name] for value in (disk, "40 MiB", "256 MiB")), done
     assert not (small_disks.state / "certs").exists()
 
 
@@ -227,10 +205,9 @@ def test_disk_filling_up_during_deploy_is_reported_and_a_rerun_finishes(small_di
 
     # n2's disk for the programs fills up before they are unpacked.
     with _disk_filled(second, "/opt", when="id etcd"):  # deploy creates that user after its preflight
-        done = drive.assert_fails(
-            small_disks, exit_codes.FAILED, "/opt has", "KiB free", "KiB are needed", "free some space"
-        )
-    assert "n2" in done.err
+        done = drive.ends(small_disks, exit_codes.FAILED, *DEPLOY)
+    assert done.hosts.keys() == {"n2"}
+    assert "KiB" in done.hosts["n2"]  # the space that is free, and that is needed
     assert execute(second, "find /opt/etcd -mindepth 1 -type d") == "", done
     assert [path for path in drive.leftovers(small_disks) if path.startswith("n2:")] == []
 
@@ -239,12 +216,9 @@ def test_disk_filling_up_during_deploy_is_reported_and_a_rerun_finishes(small_di
         "test -e /run/etcd-filled || { touch /run/etcd-filled; fallocate -l 318M /mnt/disk/lab-ballast; }"
     )
     write_drop_in(third, f"[Service]\nExecStartPre=-+/bin/sh -c '{fill_once}'\n")
-    done = drive.assert_fails(
-        small_disks,
-        exit_codes.FAILED,
-        "n3: the disk /mnt/disk on n3 is full",
-        "free some space, then run `start`",
-    )
+    done = drive.ends(small_disks, exit_codes.FAILED, *DEPLOY)
+    assert "/mnt/disk" in done.hosts["n3"]
+    assert "start" in done.commands
 
     execute(third, "rm /etc/systemd/system/etcd.service.d/odd.conf")
     faults.free(third, "/mnt/disk")
@@ -285,16 +259,16 @@ def test_a_failed_first_start_is_explained_node_by_node(lab3: Lab) -> None:
     write_drop_in(bad_key, f"[Service]\nBindReadOnlyPaths={drive.PKI}/etcdctl.key:{drive.PKI}/peer.key\n")
 
     # Two of the mistakes are found before any start.
-    done = drive.assert_fails(lab3, exit_codes.REFUSED, "Install on all hosts failed on 2 hosts")
-    drive.assert_line(done, "n2:", "the user nobody cannot write to /var/lib/etcd", "nothing was started")
-    drive.assert_line(done, "n3:", "private key does not match public key", "nothing was started")
+    done = drive.ends(lab3, exit_codes.REFUSED, *DEPLOY)
+    assert done.hosts.keys() == {"n2", "n3"}
+    assert "nobody" in done.hosts["n2"]
+    assert "private key does not match public key" in done.hosts["n3"]  # etcd's words
+    assert not any(drive.start_counts(lab3).values())
 
     # Only the real start finds the third.
     each([bad_user, bad_key], lambda node: execute(node, "rm /etc/systemd/system/etcd.service.d/odd.conf"))
-    done = drive.assert_fails(lab3, exit_codes.FAILED, "Start all members together")
-    drive.assert_line(done, "n1:", "does not support the flag --no-such-flag")
-    drive.assert_line(done, "flag provided but not defined: -no-such-flag")
-    drive.assert_line(done, "→", "remove `no-such-flag` from")
+    done = drive.ends(lab3, exit_codes.FAILED, *DEPLOY, naming=["`no-such-flag`"])
+    assert "--no-such-flag" in done.hosts["n1"]
 
     each(lab3.nodes, lambda node: execute(node, "rm -f /etc/systemd/system/etcd.service.d/odd.conf"))
     _deploy_and_verify(lab3)
@@ -305,20 +279,25 @@ def test_a_failed_first_start_is_explained_node_by_node(lab3: Lab) -> None:
 
 
 def test_blocked_link_between_two_nodes_is_refused_before_any_change(lab3: Lab) -> None:
-    first, second, third = lab3.nodes
+    first, second, _ = lab3.nodes
     faults.cut(first, second)
     with drive.assert_untouched(lab3):
-        done = drive.assert_fails(lab3, exit_codes.REFUSED, "nothing was changed")
-    for target, source in ((first, second), (second, first)):
-        words = (f"port 2380 of {target.name} ({target.address})", f"from {source.name} ({source.address})")
-        drive.assert_line(done, *words)
-    assert f"of {third.name} " not in done.err
+        done = drive.ends(lab3, exit_codes.REFUSED, *DEPLOY)
+    assert done.hosts.keys() == {"n1", "n2"}
+    for reason in done.hosts.values():
+        assert all(value in reason for value in ("2380", first.address, second.address)), done
 
     faults.heal(first, second)
     assert drive.run(lab3, "check").code == 0
 
 
 # -- helpers ---------------------------------------------------------------------------------
+
+
+def _failed_checks(lab: Lab) -> list[tuple[str, str]]:
+    """Return the node and the name of each check that `check` fails."""
+    rows = drive.ends(lab, exit_codes.FAILED, "check").json()["result"]
+    return [(row["node"], row["check"]) for row in rows if row["result"] == "fail"]
 
 
 def _deploy_and_verify(lab: Lab) -> None:

@@ -26,10 +26,10 @@ sed 's#--data-dir={DATA}#--data-dir=/srv/etcd#' >{UNIT}.d/mine.conf
 systemctl daemon-reload; systemctl restart --no-block etcd; sleep 3"""
 # Writes a drop-in that discards the unit's `ExecStartPre` commands.
 CLEAR_START_PRE = f"mkdir -p {UNIT}.d; printf '[Service]\\nExecStartPre=\\n' >{UNIT}.d/mine.conf"
-HIDE_DATA_ON_MOUNT = f"""systemctl stop etcd; mv {DATA} /srv/disk; mkdir {DATA}
+HIDE_DATA_ON_MOUNT = f"""mv {DATA} /srv/disk; mkdir {DATA}
 printf '[Mount]\\nWhat=/srv/disk\\nWhere={DATA}\\nType=none\\nOptions=bind\\n' >/etc/systemd/system/var-lib-etcd.mount
 systemctl daemon-reload; systemctl start etcd; systemctl stop var-lib-etcd.mount; sleep 2"""
-"""Moves a member's data to a separate mount and then unmounts it, which also stops etcd."""
+"""Moves a stopped member's data to a separate mount and then unmounts it, which also stops etcd."""
 REMOVE_MOUNT = f"""systemctl stop etcd var-lib-etcd.mount; rm /etc/systemd/system/var-lib-etcd.mount; systemctl daemon-reload
 rmdir {DATA}; mv /srv/disk {DATA}; systemctl start etcd"""
 """Undoes HIDE_DATA_ON_MOUNT."""
@@ -48,7 +48,7 @@ def test_wrong_data_path_or_unmounted_disk_needs_no_replacement(lab3: Lab) -> No
     # The unit names a wrong data directory.
     for data_dir, nodes in (("/srv/etcd", [third]), ("/srv/etcd", lab3.nodes), (f"{DATA}/default", [third])):
         each(nodes, lambda node, data_dir=data_dir: execute(node, SET_DATA_DIR, data_dir))
-        assert f"etcd.service points etcd to {data_dir}, but its data is in {DATA}" in status_advice(lab3)
+        assert data_dir in status_advice(lab3)
         assert follow(lab3) == ["deploy"]
 
     # A drop-in names a wrong one.
@@ -56,35 +56,28 @@ def test_wrong_data_path_or_unmounted_disk_needs_no_replacement(lab3: Lab) -> No
     assert follow(lab3) == [f"sudo mv {UNIT}.d/mine.conf {UNIT}.d/mine.conf.off", "deploy"]
 
     # The data's disk is not mounted.
+    drive.stop_members(third)
     execute(third, HIDE_DATA_ON_MOUNT)
-    assert follow(lab3)[0] == "sudo systemctl start var-lib-etcd.mount"
+    assert follow(lab3)[0].endswith(" start var-lib-etcd.mount")
     execute(third, REMOVE_MOUNT)
 
     assert member_ids(lab3) == before
     assert_key_kept(lab3)
 
 
-def test_members_sent_to_an_empty_directory_start_no_empty_cluster(lab3: Lab) -> None:
-    saved_cluster.restore(lab3)
-    drive.put(lab3.nodes[0], "precious", "kept")
-    each(lab3.nodes, lambda node: execute(node, "systemctl stop etcd"))
-    each(lab3.nodes, lambda node: execute(node, SET_DATA_DIR, f"{DATA}/default"))
-    assert drive.run(lab3, "health").code != 0
-    assert f"etcd.service points etcd to {DATA}/default, but its data is in {DATA}" in status_advice(lab3)
-    assert follow(lab3) == ["deploy"]
-    assert_key_kept(lab3)
-
-
-def test_no_empty_cluster_starts_if_a_drop_in_clears_exec_start_pre(lab3: Lab) -> None:
+@pytest.mark.parametrize("drop_in", [":", CLEAR_START_PRE], ids=["guarded", "unguarded"])
+def test_members_sent_to_an_empty_directory_start_no_empty_cluster(lab3: Lab, drop_in: str) -> None:
     """With `ExecStartPre=` cleared, nothing checks the marker, which shows that the host has had a member.
 
     So no setting that is left from the first start may still say `initial-cluster-state=new`.
     """
     drive.deploy(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
-    each(lab3.nodes, lambda node: execute(node, f"systemctl stop etcd; {CLEAR_START_PRE}"))
+    drive.stop_members(*lab3.nodes)
+    each(lab3.nodes, lambda node: execute(node, drop_in))
     each(lab3.nodes, lambda node: execute(node, SET_DATA_DIR, f"{DATA}/default"))
     assert drive.run(lab3, "health").code != 0
+    assert f"{DATA}/default" in status_advice(lab3)
     assert follow(lab3) == ["deploy"]
     assert_key_kept(lab3)
 
@@ -94,7 +87,7 @@ def test_no_member_joins_empty_from_a_drop_ins_wrong_data_path(lab3: Lab) -> Non
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
     before = member_ids(lab3)
-    each(lab3.nodes, lambda node: execute(node, "systemctl stop etcd"))
+    drive.stop_members(*lab3.nodes)
     each(
         lab3.nodes,
         lambda node: execute(node, DIR_DROP_IN.replace("/srv/etcd", f"{DATA}/default")),
@@ -103,7 +96,7 @@ def test_no_member_joins_empty_from_a_drop_ins_wrong_data_path(lab3: Lab) -> Non
     move = f"mv {UNIT}.d/mine.conf {UNIT}.d/mine.conf.off"
     assert status_advice(lab3).count(f"`sudo {move}`") == len(lab3.nodes)
     each(lab3.nodes, lambda node: execute(node, move))
-    drive.assert_line(drive.deploy(lab3), "Stop the members that keep restarting with a wrong unit")
+    drive.deploy(lab3)
     assert member_ids(lab3) == before
     assert_key_kept(lab3)
 
@@ -129,9 +122,10 @@ def test_deploy_restores_a_replaced_members_deleted_config_directory(lab3: Lab) 
     before = member_ids(lab)
 
     execute(third, "rm -r /etc/etcd")
-    done = drive.run(lab, "check")
-    assert "its certificate files on n3 are missing" in done.out
-    assert "nother machine" not in done.out  # neither "Another" nor "another" machine is blamed
+    rows = drive.run(lab, "check", "-o", "json").json()["result"]
+    network = " ".join(row["message"] for row in rows if row["check"] == "network")
+    assert "`deploy`" in network
+    assert "`ss -ltnp`" not in network  # that advice would blame another machine or process
     for nodes in ([], lab.nodes):  # first only n3 lacks the directory, and then all nodes do
         each(nodes, lambda node: execute(node, "rm -r /etc/etcd"))
         assert follow(lab) == ["deploy"]

@@ -61,11 +61,8 @@ def test_link_into_a_path_hidden_by_systemd_is_refused_with_the_reason(lab3: lab
     by_node = {finding.node: finding for finding in problems(lab3)}
     assert by_node.keys() == {"n1", "n3"}
     assert {(finding.check, finding.result) for finding in by_node.values()} == {("sandbox", Grade.FAIL)}
-    assert (
-        "/var/lib/etcd resolves to /home/kv, and the systemd unit hides /home/ from etcd (ProtectHome)"
-        in by_node["n1"].message
-    )
-    assert "change InaccessiblePaths in the drop-in in etcd.service.d" in by_node["n3"].message
+    assert all(value in by_node["n1"].message for value in ("/var/lib/etcd", "/home/kv", "ProtectHome"))
+    assert all(value in by_node["n3"].message for value in ("InaccessiblePaths", "etcd.service.d"))
 
 
 @pytest.fixture
@@ -93,10 +90,10 @@ def test_a_hosts_own_name_at_127_0_1_1_is_named_with_its_line(
     findings = problems(lab3, named_cluster)
     assert {(finding.check, finding.result) for finding in findings} == {("names", Grade.WARN)}
     for node, finding in zip(lab3.nodes, findings, strict=True):
-        assert f": `127.0.1.1 {node.name}.etcd.test`)" in finding.message
+        line = f"127.0.1.1 {node.name}.etcd.test"
+        line_number = str(execute(node, "cat /etc/hosts").splitlines().index(line) + 1)
+        assert all(value in finding.message for value in (f"`{line}`", f" {line_number} ", node.address))
         # Do what the message says: put the node's address into that line of /etc/hosts.
-        line_number = finding.message.partition("(line ")[2].split()[0]
-        assert finding.message.endswith(f"change the address to {node.address}")
         mend = 'sed "$1s/^[^ ]*/$2/" /etc/hosts >/run/hosts; cat /run/hosts >/etc/hosts'
         execute(node, mend, line_number, node.address)
     assert problems(lab3, named_cluster) == []
@@ -107,8 +104,7 @@ def test_high_latency_gets_suggested_heartbeat_and_election_settings(lab3: labs.
     with delay_round_trips(lab3.nodes[0], milliseconds=150):
         (finding,) = problems(lab3, network=True)
         assert (finding.check, finding.result) == ("latency", Grade.WARN)
-        other_end = finding.message.partition("round trip to ")[2].split()[0]
-        assert "n1" in (finding.node, other_end)
+        assert "n1" in f"{finding.node} {finding.message}"
         assert finding.lines == ("settings:", "  heartbeat-interval: 200", "  election-timeout: 2000")
         text = lab3.inventory.read_text(encoding="utf-8")
         lab3.inventory.write_text(text + "\n".join(finding.lines) + "\n", encoding="utf-8")

@@ -53,7 +53,8 @@ def deploy_while_locked(lab: Lab) -> None:
     process = drive.start(lab, "deploy", "-y", program=drive.HIGH_PRIORITY)
     drive.await_event(lab, process, "step", "restart etcd", runs=runs)
     drive.suspend(process)  # otherwise it might finish first
-    drive.assert_fails(lab, exit_codes.REFUSED, "the cluster is locked", "has been running deploy since")
+    refused = drive.ends(lab, exit_codes.REFUSED, "restart", "-y", codes="locked")
+    assert "deploy" in refused.json()["error"]
     process.send_signal(signal.SIGCONT)
     done = drive.interrupt(process)
     assert done.code == exit_codes.INTERRUPTED, done

@@ -21,12 +21,12 @@ def list_only(lab: Lab, *names: str) -> None:
     drive.edit(lab, nodes=text)
 
 
-def assert_refused(lab: Lab, *fragments: str) -> None:
-    """Assert that `plan` and `deploy` both refuse, with one line that has all these fragments."""
-    for task in ("plan", "deploy"):
-        drive.assert_line(
-            drive.assert_fails(lab, exit_codes.REFUSED, "nothing was changed", task=task), *fragments
-        )
+def assert_refused(lab: Lab, node: str, code: str, command: str) -> None:
+    """Assert that `plan` and `deploy` both refuse, and give this code and this advice for the node."""
+    for words in (["plan"], ["deploy", "-y"]):
+        done = drive.ends(lab, exit_codes.REFUSED, *words)
+        assert done.host_codes[node] == code
+        assert f"`{command}`" in done.hosts[node]
 
 
 def test_deploy_refuses_what_an_outdated_inventory_looks_like(
@@ -43,10 +43,9 @@ def test_deploy_refuses_what_an_outdated_inventory_looks_like(
         drive.edit(lab3, release=f"{{url: '{mirror.url}', sha256: {{'{archive.name}': {checksum}}}}}")
         list_only(lab3, "n1", "n2")
         cache = {"XDG_CACHE_HOME": str(lab3.state / "cache")}
-        done = drive.run(lab3, "deploy", "-y", env=cache)
-        assert done.code == 0, done
-        drive.assert_line(done, f"downloading {mirror.url}/v3.6.18/{archive.name}")
-        assert "nothing to do" in drive.run(lab3, "deploy", "-y", env=cache).out
+        url = f"{mirror.url}/v3.6.18/{archive.name}"
+        drive.ends(lab3, 0, "deploy", "-y", naming=[url], env=cache)
+        assert drive.ends(lab3, 0, "deploy", "-y", env=cache).json()["changes"] == 0
         assert mirror.asked == [archive.name]
     finally:
         server.shutdown()
@@ -55,24 +54,21 @@ def test_deploy_refuses_what_an_outdated_inventory_looks_like(
     with drive.assert_untouched(lab3, but=DATA):
         # A new node is a change like any other.
         list_only(lab3, "n1", "n2", "n3")
-        planned = drive.run(lab3, "plan")
-        assert planned.code == exit_codes.CHANGES, planned
-        assert planned.out.startswith(f"deploy {lab3.name}: 1 new node\n"), planned
+        drive.ends(lab3, exit_codes.CHANGES, "plan")
 
         # A member that is simply missing.
         list_only(lab3, "n1")
-        assert_refused(lab3, "n2:", "is not in the inventory", "remove-node")
+        assert_refused(lab3, "n2", "members-differ", "remove-node --name n2")
 
+        # The order of the nodes is no change.
         list_only(lab3, "n2", "n1")
-        assert "nothing to do" in drive.run(lab3, "plan").out, "their order is no change"
+        drive.assert_converged(lab3)
 
         # A renamed node.
         drive.edit(lab3, nodes=f"\n  m1: {lab3.node('n1').address}\n  n2: {lab3.node('n2').address}")
-        assert_refused(lab3, "m1:", "is member n1, not m1", "put the old name back")
+        assert_refused(lab3, "m1", "not-ours", "n1")  # the advice is to put this name back
 
         # An older version.
         list_only(lab3, "n1", "n2")
         drive.edit(lab3, version='"3.6.13"', release="{}")
-        assert_refused(
-            lab3, "n1:", "runs etcd 3.6.18, but the inventory asks for 3.6.13", "`downgrade --to 3.6.13`"
-        )
+        assert_refused(lab3, "n1", "other-version", "downgrade --to 3.6.13")

@@ -1,16 +1,12 @@
-"""Manual changes are detected and not silently undone, and the command that the message advises works.
+"""Manual changes are detected and not silently undone, and the command that the message advises works."""
 
-`drive.assert_fails` runs a task, by default `deploy -y`, and asserts its exit code and phrases of its message.
-"""
-
-import re
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute, write
-from etcdctl_remote.features.lab.model import Lab, LabNode
+from etcdctl_remote.features.lab.model import Lab
 from tests import exit_codes
 from tests.cluster import drive
 
@@ -65,12 +61,10 @@ def test_manual_flag_edits_are_undone_and_other_changes_refused(
     write(node, BIN, (programs(NEWER) / "etcd").read_bytes(), mode=0o755)
     execute(node, "systemctl restart etcd")
     pids = drive.pids(lab)
-    for task in ("deploy", "plan"):
-        done = drive.assert_fails(lab, exit_codes.REFUSED, "nothing was changed", task=task)
-        drive.assert_line(
-            done, "n1:", f"runs etcd {NEWER}", "asks for 3.6.18", f"set version {NEWER} in the inventory"
-        )
-    assert not is_etcd_a_symlink(node)
+    for words in (["deploy", "-y"], ["plan"]):
+        done = drive.ends(lab, exit_codes.REFUSED, *words, naming=[NEWER, "3.6.18"])
+        assert done.host_codes == {"n1": "other-version"}
+    execute(node, 'test ! -L "$1"', BIN)
     assert drive.pids(lab) == pids
     drive.edit(lab, version=f'"{NEWER}"')
     drive.deploy(lab)
@@ -83,43 +77,33 @@ def test_manual_flag_edits_are_undone_and_other_changes_refused(
 
     # A drop-in clears a key that our unit needs.
     execute(node, CLEAR_START_POST)
-    for task in ("deploy", "plan"):
-        done = drive.assert_fails(lab, exit_codes.REFUSED, "nothing was changed", task=task)
-        drive.assert_line(done, "n1:", "my own.conf:ExecStartPost=")
+    for words in (["deploy", "-y"], ["plan"]):
+        done = drive.ends(lab, exit_codes.REFUSED, *words, codes="start-unguarded")
+        assert "my own.conf:ExecStartPost=" in done.hosts["n1"]
     execute(node, "rm -r /etc/systemd/system/etcd.service.d; systemctl daemon-reload")
 
     # The unit is masked.
     execute(node, "systemctl stop etcd; rm /etc/systemd/system/etcd.service; systemctl mask etcd 2>&1")
     for task in ("deploy", "start"):
-        drive.assert_line(
-            drive.assert_fails(lab, exit_codes.REFUSED, task=task),
-            "n1:",
-            "etcd.service is masked",
-            "systemctl unmask etcd",
-        )
+        assert "systemctl unmask etcd" in drive.ends(lab, exit_codes.REFUSED, task, "-y").hosts["n1"]
     execute(node, "systemctl unmask etcd 2>&1")
     drive.deploy(lab)
     assert drive.get(node, "kept") == "yes"
 
     # The inventory's paths are not those on the host.
     drive.edit(lab, paths="{config: /etc/etcd2, bin: /opt/bin}")
-    done = drive.run(lab, "destroy", "--confirm", lab.name)
-    assert done.code == exit_codes.REFUSED, done
-    drive.assert_line(
-        done, "n1:", "paths.config is /etc/etcd on the host", "paths.bin is /usr/local/bin on the host"
-    )
+    reason = drive.ends(lab, exit_codes.REFUSED, "destroy", "--confirm", lab.name).hosts["n1"]
+    assert all(value in reason for value in ("paths.config", "/etc/etcd", "paths.bin", "/usr/local/bin"))
     assert drive.get(node, "kept") == "yes"
 
 
 def _check_missing_programs_and_keys(lab: Lab) -> None:
-    """The member still serves, but could not start again. The advice warns against a restart, and `deploy` repairs it."""
+    """The member still serves, but could not start again. `deploy` repairs it without a restart."""
     (node,) = lab.nodes
     pids = drive.pids(lab)
     for path in (f"/opt/etcd/v{NEWER}", "/etc/etcd/pki"):
         execute(node, 'mv "$1" "$1.aside"', path)
-        (advice,) = [line for line in drive.document(lab, "status")["advice"] if line.startswith("n1 ")]
-        assert "Do not restart it" in advice
-        assert "run `deploy` to put back" in advice
+        assert "deploy" in drive.ends(lab, 0, "status", codes="needs-repair").commands
         drive.deploy(lab)
         assert drive.pids(lab) == pids
         drive.must(lab, "health")
@@ -131,15 +115,10 @@ def _check_manual_restore(lab: Lab) -> None:
     (node,) = lab.nodes
     execute(node, RESTORE, NEWER)
     drive.must(lab, "start", "-y")
-    done = drive.assert_fails(lab, exit_codes.REFUSED, "nothing was changed")
+    commands = drive.ends(lab, exit_codes.REFUSED, "deploy", "-y").commands
     # The advised command replaces an old ID with the new one in the host's identity file.
-    advised = re.search(r"`(sudo sed -i s/\w+/\w+/\s+/etc/etcd/identity)`", done.err)
-    assert advised, done
-    execute(node, advised[1].removeprefix("sudo "))
+    (advised,) = {command for command in commands if command.startswith("sudo sed ")}
+    execute(node, advised.removeprefix("sudo "))
     drive.deploy(lab)
     assert drive.get(node, "kept") == "yes"
     drive.assert_converged(lab)
-
-
-def is_etcd_a_symlink(node: LabNode) -> bool:
-    return execute(node, 'test -L "$1" && echo yes || true', BIN) != ""

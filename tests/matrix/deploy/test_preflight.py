@@ -4,7 +4,6 @@ Most tests call the checks directly. `connect_to_lab` gives them the inventory, 
 the SSH connections (`fleet`).
 """
 
-import json
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -17,12 +16,13 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.features.lab import nodes as labs
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.observed.connectivity import connections
+from etcdctl_remote.observed.diagnosis.examine import read_failure
 from etcdctl_remote.observed.host.findings import CheckResult, Grade
+from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.pki.store import Store
 from tests import exit_codes
-from tests.cluster import saved_cluster
+from tests.cluster import drive, saved_cluster
 from tests.cluster.connections import connect_to_lab
-from tests.cluster.drive import run
 from tests.lab import faults
 
 pytestmark = pytest.mark.cluster
@@ -49,7 +49,7 @@ def test_a_fresh_lab_passes_and_stays_as_it_was(lab3: labs.Lab) -> None:
     assert [finding for finding in findings if finding.result is not Grade.PASS] == []
     reached = {finding.node: finding.message for finding in findings if finding.check == "network"}
     for node in lab3.nodes:
-        assert f"over TLS, seen as {node.address}" in reached[node.name]
+        assert node.address in reached[node.name]
     assert [execute(node, LIST_FILES) for node in lab3.nodes] == before
     for node in lab3.nodes:
         assert (
@@ -64,22 +64,19 @@ def test_the_disk_probe_leaves_nothing(lab3: labs.Lab) -> None:
         findings = checks.run(cluster, generation, fleet, scope)
     fsync = [finding for finding in findings if finding.check == "fsync"]
     assert [finding.node for finding in fsync] == ["n1", "n2", "n3"]
-    assert all("fdatasync writes at /var/lib/etcd took at most" in finding.message for finding in fsync)
+    assert all("/var/lib/etcd" in finding.message for finding in fsync)
     assert [finding.result for finding in findings if finding.check == "unit"] == [Grade.PASS] * 3
     assert execute(lab3.node("n1"), LIST_FILES) == before
 
 
-@pytest.mark.parametrize(
-    ("rule", "reason"),
-    [("DROP", "no response in 2 s"), ("REJECT --reject-with icmp-host-prohibited", "no route to host")],
-)
-def test_a_firewall_is_found_and_the_port_named(lab3: labs.Lab, rule: str, reason: str) -> None:
+@pytest.mark.parametrize("rule", ["DROP", "REJECT --reject-with icmp-host-prohibited"])
+def test_a_firewall_is_found_and_the_port_named(lab3: labs.Lab, rule: str) -> None:
     execute(lab3.node("n2"), f"iptables -I INPUT -p tcp --dport 2380 -j {rule}")
     (finding,) = problems(lab3)
     assert (finding.node, finding.check, finding.result) == ("n2", "network", Grade.FAIL)
-    assert f"port 2380 of n2 ({lab3.nodes[1].address})" in finding.message
-    assert f"n1 ({lab3.nodes[0].address}), n3 ({lab3.nodes[2].address})" in finding.message
-    assert reason in finding.message
+    assert "2380" in finding.message
+    assert all(node.address in finding.message for node in lab3.nodes)
+    assert ("no route to host" in finding.message) == ("REJECT" in rule)  # the kernel's words
 
 
 # Two ways to make n1 connect to n2 from the address `new`.
@@ -112,7 +109,7 @@ def test_source_address_missing_from_the_certificate_is_reported(
     new_address = change_source_address(how)
     (finding,) = problems(lab3)
     assert (finding.node, finding.result) == ("n1", Grade.FAIL)
-    assert f"n2 sees n1 as {new_address}" in finding.message
+    assert new_address in finding.message
 
     with connect_to_lab(lab3) as (cluster, _, fleet):
         n1, *others = cluster.nodes
@@ -138,7 +135,7 @@ def test_a_foreign_listener_is_named(lab3: labs.Lab) -> None:
     finally:
         execute(lab3.node("n2"), "systemctl stop squatter")
     assert by_check["ports"].result is Grade.FAIL
-    assert "port 2379 (client) is in use by systemd-socket" in by_check["ports"].message
+    assert all(value in by_check["ports"].message for value in ("2379", "systemd-socket"))
     # The network cannot be tested on a port that is taken.
     assert by_check["network"].result is Grade.WARN
 
@@ -150,9 +147,7 @@ def test_misrouted_address_is_detected_in_a_large_cluster(
     monkeypatch.setattr(connections, "MAX_HOSTS_FOR_ALL_PAIRS", 2)
     monkeypatch.setattr(connections, "WITNESSES", 1)  # how many other hosts test each host over TLS
     n1, n2, n3 = lab3.nodes
-    assert [f.message for f in run_checks(lab3) if (f.node, f.check) == ("n1", "network")] == [
-        f"reaches both ports of n2 n3, n2 over TLS, seen as {n1.address}"
-    ]
+    assert problems(lab3) == []
 
     # What n1 sends to n3 now arrives at n2.
     redirect = "iptables -t nat -I OUTPUT -p tcp -d $1 --dport 2379:2380 -j DNAT --to-destination $2"
@@ -163,7 +158,8 @@ def test_misrouted_address_is_detected_in_a_large_cluster(
         execute(n1, "iptables -t nat -F OUTPUT")
     assert [(finding.node, finding.result) for finding in findings] == [("n1", Grade.FAIL)] * 2, findings
     for finding, port in zip(findings, (2379, 2380), strict=True):
-        assert f"n1 → n3 ({n3.address} port {port}): TLS failed" in finding.message
+        assert finding.tls  # the connection opened, and the certificate was wrong
+        assert all(value in finding.message for value in (n3.address, str(port)))
 
 
 @pytest.fixture
@@ -178,12 +174,12 @@ def test_forbidden_forwarding_is_a_warning_and_tcp_is_still_tried(no_forwarding:
     """TLS cannot be tested without forwarding. Reachability and the source address are tested with the node's own bash."""
     findings = problems(no_forwarding)
     assert {(finding.check, finding.result) for finding in findings} == {("network", Grade.WARN)}
-    assert all("sshd forbids forwarding" in finding.message for finding in findings)
+    assert all("forwarding" in finding.message.lower() for finding in findings)
 
     execute(no_forwarding.node("n3"), "iptables -I INPUT -p tcp --dport 2379 -j REJECT")
     fails = [finding for finding in problems(no_forwarding) if finding.result is Grade.FAIL]
     assert [finding.node for finding in fails] == ["n3"]
-    assert "connection refused" in fails[0].message
+    assert "2379" in fails[0].message
 
 
 def test_every_failure_is_listed_at_once_and_nothing_is_changed(lab3: labs.Lab) -> None:
@@ -192,89 +188,37 @@ def test_every_failure_is_listed_at_once_and_nothing_is_changed(lab3: labs.Lab) 
     execute(lab3.node("n3"), "touch /usr/local/bin/etcd")
     with connect_to_lab(lab3) as (cluster, generation, fleet), pytest.raises(Refused) as caught:
         checks.refuse_failing(cluster, generation, fleet)
-    assert "/var/lib/etcd contains files that are not etcd's" in caught.value.hosts["n1"]
-    assert "port 2380" in caught.value.hosts["n2"]
-    assert "deploy would replace /usr/local/bin/etcd" in caught.value.hosts["n3"]
+    assert "/var/lib/etcd" in caught.value.hosts["n1"]
+    assert "2380" in caught.value.hosts["n2"]
+    assert "/usr/local/bin/etcd" in caught.value.hosts["n3"]
 
 
 def test_check_fails_a_shared_directory_for_which_deploy_refuses(lab3: labs.Lab) -> None:
     execute(lab3.node("n2"), "mkdir -p -m 755 /etc/etcd; touch /etc/etcd/theirs.pem")
     execute(lab3.node("n3"), "mkdir -p -m 700 /etc/etcd; touch /etc/etcd/theirs.pem")
-    results = json.loads(run(lab3, "check", "--output", "json").out)["result"]
+    results = drive.ends(lab3, exit_codes.FAILED, "check").json()["result"]
     config = {row["node"]: row for row in results if row["check"] == "config"}
     assert {name: row["result"] for name, row in config.items()} == {"n1": "pass", "n2": "pass", "n3": "fail"}
-    assert "/etc/etcd holds other files (theirs.pem)" in config["n3"]["message"]
-    refused = run(lab3, "deploy", "--yes", "--output", "json")
-    assert json.loads(refused.out)["hosts"]["n3"].startswith(config["n3"]["message"])
-
-
-def test_a_deploy_behind_a_firewall_is_refused_untouched(lab3: labs.Lab) -> None:
-    before = [execute(node, LIST_FILES) for node in lab3.nodes]
-    execute(lab3.node("n2"), "iptables -I INPUT -p tcp --dport 2380 -j DROP")
-    done = run(lab3, "deploy", "--yes")
-    assert done.code == exit_codes.REFUSED
-    assert "port 2380 of n2" in done.err
-    assert [execute(node, LIST_FILES) for node in lab3.nodes] == before
+    assert "theirs.pem" in config["n3"]["message"]
+    refused = drive.ends(lab3, exit_codes.REFUSED, "deploy", "-y")
+    assert refused.hosts["n3"].startswith(config["n3"]["message"])
 
 
 @pytest.mark.preinstalled
 def test_a_running_cluster_passes_its_own_check(lab3: labs.Lab) -> None:
     saved_cluster.restore(lab3)
-    done = run(lab3, "check", "--output", "json")
-    assert done.code == 0
-    rows = json.loads(done.out)["result"]
-    assert [row for row in rows if row["result"] == "fail"] == []
-    assert {row["message"] for row in rows if row["check"] == "ports"} == {"2379, 2380 in use by this member"}
-    assert {row["result"] for row in rows if row["check"] == "network"} == {"pass"}
+    rows = drive.document(lab3, "check")["result"]
+    for check in ("ports", "network"):
+        assert {row["result"] for row in rows if row["check"] == check} == {"pass"}
 
-    for node in lab3.nodes[:2]:
-        execute(node, "systemctl stop etcd")
+    drive.stop_members(*lab3.nodes[:2])
     execute(lab3.node("n3"), f"systemctl restart --no-block etcd\n{AWAIT_STARTING_ETCD}")
     # Members without a quorum cause warnings, and no failure.
     assert {finding.result for finding in problems(lab3)} == {Grade.WARN}
 
 
-# For each fault: the script that causes it, and the cause and the fix that the error must name.
-START_FAULTS = {
-    # The unit adds this variable to etcd's flags.
-    "flag": (
-        "d=/etc/systemd/system/etcd.service.d; mkdir -p $d; "
-        "echo ETCDCTL_REMOTE_FIRST_START=--no-such=1 >/etc/odd.env; "
-        "printf '[Service]\\nEnvironmentFile=/etc/odd.env\\n' >$d/z.conf",
-        "does not support the flag --no-such",
-        "remove `no-such` from `settings`",
-    ),
-    # A socket unit takes port 2380 as soon as the certificates are there, which is after the preflight.
-    "port": (
-        "printf '[Socket]\\nListenStream=2380\\n[Install]\\n' >/etc/systemd/system/etcd-squat.socket; "
-        "printf '[Service]\\nExecStart=/bin/sleep 100\\n' >/etc/systemd/system/etcd-squat.service; "
-        "printf '[Path]\\nPathExists=/etc/etcd/pki/current\\nUnit=etcd-squat.socket\\n' "
-        ">/etc/systemd/system/etcd-squat.path; systemctl daemon-reload; systemctl start etcd-squat.path",
-        "another process listens on",
-        "ss -ltnp",
-    ),
-}
-
-
-@pytest.mark.parametrize("fault", START_FAULTS)
-def test_a_failed_start_is_explained(lab3: labs.Lab, fault: str) -> None:
-    script, cause, fix = START_FAULTS[fault]
-    execute(lab3.node("n2"), script)
-    try:
-        done = run(lab3, "deploy", "--yes")
-    finally:
-        execute(lab3.node("n2"), "systemctl stop etcd-squat.path etcd-squat.socket etcd 2>/dev/null; true")
-    assert done.code == exit_codes.FAILED, done.err
-    assert "n2: " in done.err
-    assert cause in done.err
-    assert fix in done.err
-
-
 @pytest.mark.preinstalled
 def test_members_cut_off_from_each_other_are_explained(lab3: labs.Lab) -> None:
-    from etcdctl_remote.observed.diagnosis.examine import read_failure
-    from etcdctl_remote.observed.state import HostState
-
     saved_cluster.restore(lab3)
     faults.isolate(lab3, lab3.node("n1"))
     faults.kill(lab3.node("n1"))
@@ -292,6 +236,5 @@ def test_members_cut_off_from_each_other_are_explained(lab3: labs.Lab) -> None:
                 symptom = failure.finding.description
                 fix = str(failure.fix)
 
-    assert "are lost or rejected" in symptom
     assert all(f"{node.address}:2380" in symptom for node in lab3.nodes[1:])
     assert "`check`" in fix

@@ -1,7 +1,7 @@
 """Settings that crash etcd or lock clients out are found by a trial, before any member starts or stops.
 
 The *trial* starts a temporary etcd with the new settings in /run/etcdctl-remote.trial, and connects to it.
-`drive.assert_fails` runs a task, by default `deploy -y`, and asserts its exit code and phrases of its message.
+Each refusal quotes the line of etcd's log that gives the reason.
 """
 
 import pytest
@@ -14,6 +14,8 @@ from tests.cluster import drive
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 RSA_SUITE = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"
+NO_COMMON_SUITE = "no cipher suite supported by both"  # etcd's words
+DEPLOY = ("deploy", "-y")
 LIST_LEFTOVERS = r"""
 ls -d /run/etcdctl-remote.trial /run/systemd/system/etcdctl-remote* 2>/dev/null
 systemctl list-units --all --plain --no-legend 'etcdctl-remote*'
@@ -42,25 +44,19 @@ def test_fatal_settings_are_refused_before_any_member_starts_or_stops(lab3: Lab)
     # Cipher suites that HTTP/2 forbids.
     drive.edit(lab3, pki="{key: ecdsa-p256}")  # by default, the key type would follow the suites
     drive.edit(lab3, settings="{cipher-suites: [TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384]}")
-    assert_refused(
-        lab3, "would not start", "missing an HTTP/2-required AES_128_GCM_SHA256", "nothing was started"
-    )
+    assert_refused(lab3, "AES_128_GCM_SHA256")
 
     # An RSA suite, but ECDSA keys.
     drive.edit(lab3, settings=f"{{cipher-suites: [{RSA_SUITE}], tls-max-version: TLS1.2}}")
-    assert_refused(
-        lab3, "no member could connect", "no cipher suite supported by both", "nothing was started"
-    )
+    assert_refused(lab3, NO_COMMON_SUITE)
 
     # Allowed names that no peer certificate has.
     drive.edit(lab3, settings="{peer-cert-allowed-cn: [a, b]}")
-    assert_refused(
-        lab3, "no member could connect", "certificate authentication failed", "nothing was started"
-    )
+    assert_refused(lab3, "certificate authentication failed")  # etcd's words
 
     # A sandbox that hides the certificates.
     drive.edit(lab3, settings="{}", service="{InaccessiblePaths: /etc/etcd/pki}")
-    assert_refused(lab3, "would not start", "permission denied", "nothing was started")
+    assert_refused(lab3, "permission denied")
 
     # Sound settings.
     drive.edit(lab3, service="{}")
@@ -71,11 +67,11 @@ def test_fatal_settings_are_refused_before_any_member_starts_or_stops(lab3: Lab)
     check_trials_beside_members(lab3)
 
 
-def assert_refused(lab: Lab, *fragments: str) -> None:
+def assert_refused(lab: Lab, reason: str) -> None:
     """Assert that the deploy is refused for every node, no etcd runs, and nothing of the trial is left."""
-    done = drive.assert_fails(lab, exit_codes.REFUSED, *fragments)
+    done = drive.ends(lab, exit_codes.REFUSED, *DEPLOY)
     for node in lab.nodes:
-        assert f"{node.name}: etcd" in done.err, done
+        assert reason in done.hosts[node.name], done
         assert execute(node, LIST_LEFTOVERS) == ""
         assert execute(node, "ls -A /var/lib/etcd") == ""
 
@@ -85,15 +81,9 @@ def check_trials_beside_members(lab: Lab) -> None:
     first = lab.nodes[0]
     with drive.assert_untouched(lab, but="/var/lib/etcd"):
         drive.edit(lab, settings=f"{{cipher-suites: [{RSA_SUITE}], tls-max-version: TLS1.2}}")
-        drive.assert_fails(
-            lab,
-            exit_codes.REFUSED,
-            "no member could connect",
-            "no cipher suite supported by both",
-            "nothing was stopped",
-        )
+        drive.ends(lab, exit_codes.REFUSED, *DEPLOY, naming=[NO_COMMON_SUITE])
         drive.edit(lab, settings="{snapshot-count: 7777}", service="{SystemCallFilter: '~fdatasync'}")
-        drive.assert_fails(lab, exit_codes.REFUSED, "would not start", "nothing was stopped")
+        assert drive.ends(lab, exit_codes.REFUSED, *DEPLOY).hosts.keys() == {"n1", "n2", "n3"}
 
     # A drop-in with the operator's own commands: first with a fatal sandbox, then without.
     drive.edit(lab, settings="{tls-max-version: TLS1.2}", service="{}")
@@ -101,7 +91,7 @@ def check_trials_beside_members(lab: Lab) -> None:
         first, DROPIN, "ExecStartPre=/bin/sh -c 'echo started >>/tmp/hook'\nInaccessiblePaths=/etc/etcd/pki"
     )
     with drive.assert_untouched(lab, but="/var/lib/etcd"):
-        drive.assert_fails(lab, exit_codes.REFUSED, "n1: etcd 3.6.18 would not start", "nothing was stopped")
+        assert drive.ends(lab, exit_codes.REFUSED, *DEPLOY).hosts.keys() == {"n1"}
         # The failed trial did not trigger `OnFailure`.
         assert execute(first, "ls /alarmed 2>/dev/null || :") == ""
     execute(first, DROPIN, "ExecStartPre=+/bin/sh -c 'echo started >>/hook'")
@@ -112,10 +102,4 @@ def check_trials_beside_members(lab: Lab) -> None:
     # The running members speak at most TLS 1.2.
     with drive.assert_untouched(lab, but="/var/lib/etcd"):
         drive.edit(lab, settings="{tls-min-version: TLS1.3}")
-        drive.assert_fails(
-            lab,
-            exit_codes.REFUSED,
-            "could not talk to the running members",
-            "protocol version",
-            "deploy twice",
-        )
+        drive.ends(lab, exit_codes.REFUSED, *DEPLOY, naming=["protocol version"])

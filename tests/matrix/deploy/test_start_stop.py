@@ -22,6 +22,13 @@ def unit_states(lab: Lab) -> list[str]:
     return each(lab.nodes, lambda node: execute(node, "systemctl is-active etcd || true").strip())
 
 
+def health_of_endpoints(lab: Lab) -> list[bool]:
+    """Run `health`, which must fail and give an error for each unhealthy endpoint."""
+    endpoints = drive.ends(lab, exit_codes.FAILED, "health").json()["endpoints"]
+    assert all(endpoint["healthy"] or endpoint["error_code"] for endpoint in endpoints)
+    return [endpoint["healthy"] for endpoint in endpoints]
+
+
 def corruption_check_seconds(node: LabNode) -> float:
     """Return how many seconds a member's initial corruption check took."""
     script = "journalctl -q -u etcd.service -o cat | grep 'initial corruption check' | tail -n 2"
@@ -32,34 +39,26 @@ def corruption_check_seconds(node: LabNode) -> float:
 
 
 @pytest.mark.preinstalled
-def test_stop_needs_the_cluster_name_and_start_brings_the_data_back(lab3: Lab) -> None:
+def test_stop_and_destroy_need_the_clusters_name_and_start_brings_the_data_back(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "kept", "yes")
 
-    refused = drive.run(lab3, "stop")
-    assert refused.code == exit_codes.USAGE  # not confirmed
-    assert "every client" in refused.err
-    assert f"--confirm {lab3.name}" in refused.err
-    assert drive.run(lab3, "stop", "--yes").code == exit_codes.USAGE, "--yes is not enough"
+    for words in (["stop"], ["stop", "--yes"], ["destroy"], ["destroy", "--yes"]):
+        drive.ends(lab3, exit_codes.USAGE, *words, codes="no-terminal", naming=[f"--confirm {lab3.name}"])
+    drive.ends(lab3, exit_codes.USAGE, "destroy", "--confirm", "other", codes="usage", naming=[lab3.name])
     assert unit_states(lab3) == ["active"] * 3
 
-    assert drive.must(lab3, "stop", "--confirm", lab3.name, "-o", "json").json()["changes"] == 3
+    assert drive.document(lab3, "stop", "--confirm", lab3.name)["changes"] == 3
     assert unit_states(lab3) == ["inactive"] * 3
-    assert "nothing to do" in drive.must(lab3, "stop", "-y").out
+    assert drive.document(lab3, "stop", "-y")["changes"] == 0
 
     # `health`, `status` and `deploy` report the stopped cluster, and start nothing.
-    unhealthy = drive.run(lab3, "health", "-o", "json")
-    assert unhealthy.code == exit_codes.FAILED
-    assert unhealthy.json()["healthy"] is False
-    assert [e["healthy"] for e in unhealthy.json()["endpoints"]] == [False] * 3
-    assert all(e["error"] for e in unhealthy.json()["endpoints"])
+    assert health_of_endpoints(lab3) == [False] * 3
     down = drive.document(lab3, "status")
     assert (down["tolerates"], down["leader"]) == (-1, None)  # -1 means that there is no quorum
-    done = drive.assert_fails(
-        lab3, exit_codes.REFUSED, "has lost its quorum; nothing was changed", "→ run `start`"
-    )
-    for node in lab3.nodes:
-        drive.assert_line(done, f"{node.name}:", "inactive")
+    done = drive.ends(lab3, exit_codes.REFUSED, "deploy", "-y", codes="no-quorum")
+    assert done.hosts.keys() == {"n1", "n2", "n3"}
+    assert "start" in done.commands
     assert unit_states(lab3) == ["inactive"] * 3
 
     drive.must(lab3, "start", "-y")
@@ -68,47 +67,21 @@ def test_stop_needs_the_cluster_name_and_start_brings_the_data_back(lab3: Lab) -
         "they waited for each other's hashes"
     )
     assert drive.get(lab3.nodes[2], "kept") == "yes"
-    assert "nothing to do" in drive.must(lab3, "start", "-y").out
+    assert drive.document(lab3, "start", "-y")["changes"] == 0
     drive.assert_converged(lab3)
 
 
 @pytest.mark.preinstalled
 def test_stopped_member_is_reported_and_started_by_deploy(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
-    execute(lab3.nodes[1], "systemctl stop etcd")
-
-    unhealthy = drive.run(lab3, "health")
-    assert unhealthy.code == exit_codes.FAILED
-    lines = unhealthy.out.splitlines()
-    assert [" is healthy: " in line for line in lines] == [True, False, True]
-    assert lines[1].startswith(
-        f"https://{lab3.nodes[1].address}:2379 is unhealthy: failed to commit proposal: "
-    )
+    drive.stop_members(lab3.node("n2"))
+    assert health_of_endpoints(lab3) == [True, False, True]
     assert drive.document(lab3, "status")["tolerates"] == 0
 
-    plan = drive.run(lab3, "plan", "-o", "json")
-    assert plan.code == exit_codes.CHANGES
-    steps = [(step["host"], step["step"]) for stage in plan.json()["stages"] for step in stage["steps"]]
-    assert steps == [("n2", "start etcd")]
+    stages = drive.ends(lab3, exit_codes.CHANGES, "plan").json()["stages"]
+    assert [step["host"] for stage in stages for step in stage["steps"]] == ["n2"]
     drive.deploy(lab3)
     assert drive.document(lab3, "status")["tolerates"] == 1
-
-
-@pytest.mark.preinstalled
-def test_destroy_needs_the_clusters_name(lab3: Lab) -> None:
-    saved_cluster.restore(lab3)
-    with drive.assert_untouched(lab3, but="/var/lib/etcd/"):
-        for words, expected in (
-            (["destroy"], f"--confirm {lab3.name}"),
-            (["destroy", "-y"], f"--confirm {lab3.name}"),
-            (
-                ["destroy", "-y", "--confirm", "other"],
-                f"{lab3.inventory.name}, which holds the cluster {lab3.name}",
-            ),
-        ):
-            done = drive.run(lab3, *words)
-            assert done.code == exit_codes.USAGE, done
-            assert expected in done.err
 
 
 def test_destroy_removes_what_deploy_installed_and_keeps_the_data(lab3: Lab) -> None:
@@ -143,7 +116,7 @@ def test_destroy_removes_what_deploy_installed_and_keeps_the_data(lab3: Lab) -> 
         assert execute(node, "pgrep -x etcd || true") == ""
         matches = execute(node, "grep -l buried-in-the-old-cluster -r /var/lib/etcd.*/member")
         assert matches, f"{node.name}: the key is not in the data that was kept"
-    assert "nothing to do" in drive.must(lab3, "destroy", "--confirm", lab3.name).out
+    assert drive.document(lab3, "destroy", "--confirm", lab3.name)["changes"] == 0
 
     # The next deploy makes a new and empty cluster.
     drive.deploy(lab3)
@@ -157,7 +130,7 @@ def test_destroy_removes_what_deploy_installed_and_keeps_the_data(lab3: Lab) -> 
     # `--delete-data` also deletes the former cluster's data and the timer's backups, once that is allowed.
     drive.must(lab3, "backup.schedule", "-y")
     deletion = ("destroy", "--confirm", lab3.name, "--delete-data")
-    assert drive.run(lab3, *deletion).code == exit_codes.REFUSED
+    drive.ends(lab3, exit_codes.REFUSED, *deletion, codes="deletes-backups")
     assert drive.get(lab3.nodes[1], "a") == "b"
     drive.must(lab3, *deletion, "--allow", "deletes-backups", "-o", "json")
     for node in lab3.nodes:

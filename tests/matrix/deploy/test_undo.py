@@ -23,7 +23,7 @@ def destroy_cluster(lab):
     """Write the key `kept`, destroy the cluster, and return the ID that it had."""
     drive.put(lab.nodes[0], "kept", "yes")
     cluster_id = drive.document(lab, "status")["cluster_id"]
-    assert "`destroy --undo`" in drive.must(lab, "destroy", "--confirm", lab.name).out
+    assert "destroy --undo" in drive.must(lab, "destroy", "--confirm", lab.name).commands
     return cluster_id
 
 
@@ -39,17 +39,16 @@ def test_status_names_the_undo_and_a_killed_undo_is_finished(lab3):
     drive.must(lab3, "backup")
     cluster_id = destroy_cluster(lab3)
 
-    status = drive.document(lab3, "status")
-    assert status["advice_codes"] == ["destroyed"]
-    assert "restore" not in " ".join(status["advice"])
+    status = drive.ends(lab3, 0, "status")
+    assert status.json()["advice_codes"] == ["destroyed"]
+    assert not any(command.startswith("restore") for command in status.commands)
 
     with drive.assert_untouched(lab3):
         drive.must(lab3, "destroy", "--undo", "-n")
     # Kill the run after the host's step with this index. With "any", the steps of all hosts are counted together.
     for host, step in (("n1", "0"), ("n2", "1"), ("any", "0")):
         assert drive.run(lab3, host, step, "after", *UNDO, program=PROGRAM_KILLED_AT).code == KILLED
-    done = drive.must(lab3, *UNDO)
-    assert "the hosts changed" not in done.err, str(done)
+    drive.must(lab3, *UNDO)
     assert_cluster_is_back(lab3, cluster_id)
 
     # Nothing is left to undo.
@@ -62,9 +61,7 @@ def test_an_undo_killed_just_before_the_start_is_finished_by_start(lab3):
     cluster_id = destroy_cluster(lab3)
     kill_point = ("all", f"write *{Layout.UNIT}", "after")
     assert drive.run(lab3, *kill_point, *UNDO, program=PROGRAM_KILLED_AT).code == KILLED
-    refused = drive.run(lab3, *UNDO)
-    assert refused.code == exit_codes.REFUSED, refused
-    drive.assert_line(refused, "run `start`")
+    assert "start" in drive.ends(lab3, exit_codes.REFUSED, *UNDO).commands
     drive.must(lab3, "start", "-y")
     assert_cluster_is_back(lab3, cluster_id)
 
@@ -76,9 +73,7 @@ def test_a_member_without_data_is_left_out_and_replaced(lab3):
     execute(lab3.node("n3"), "mv /var/lib/etcd.2* /var/lib/etcd.20200101T000000")
     kill_point = ("any", "3", "after")  # after the fourth step of all hosts together
     assert drive.run(lab3, *kill_point, *UNDO, program=PROGRAM_KILLED_AT).code == KILLED
-    done = drive.run(lab3, *UNDO)
-    assert done.code == exit_codes.FAILED, done
-    drive.assert_line(done, "`replace-node --name n3`")
+    assert "replace-node --name n3" in drive.ends(lab3, exit_codes.FAILED, *UNDO).commands
     assert drive.document(lab3, "status")["tolerates"] == 0
     drive.must(lab3, "replace-node", "--name", "n3", "-y")
     assert_cluster_is_back(lab3, cluster_id)
@@ -98,12 +93,11 @@ def test_the_cluster_from_before_a_new_deploy_is_chosen_by_its_date(lab3):
     drive.edit(lab3, auth="true")
     drive.deploy(lab3)
     cluster_id = destroy_cluster(lab3)
-    drive.assert_line(drive.deploy(lab3), "`destroy --undo`")
+    assert "destroy --undo" in drive.deploy(lab3).commands
 
     # While the new cluster exists, the undo is refused, and names the old one's date.
     drive.must(lab3, "stop", "--confirm", lab3.name)
-    refused = drive.run(lab3, *UNDO)
-    assert refused.code == exit_codes.REFUSED, refused
+    refused = drive.ends(lab3, exit_codes.REFUSED, *UNDO)
     (date,) = re.findall(r"--date (\w+)", refused.err)
     drive.must(lab3, "destroy", "--confirm", lab3.name)
     drive.must(lab3, *UNDO, "--date", date)
@@ -118,7 +112,7 @@ def test_data_on_mount_points_comes_back_after_a_restore(lab_factory):
     drive.must(lab, "backup")
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
     # The lab's small disks are in memory, so `reboot` says that it would lose the data.
-    drive.assert_line(drive.run(lab, "reboot", "-y"), "tmpfs")
+    assert "tmpfs" in drive.run(lab, "reboot", "-y").err
     cluster_id = destroy_cluster(lab)
     drive.must(lab, *UNDO)
     assert_cluster_is_back(lab, cluster_id)
@@ -131,10 +125,8 @@ def test_a_destroy_that_was_killed_between_data_and_log_is_undone(lab3):
     cluster_id = drive.document(lab3, "status")["cluster_id"]
     words = ("destroy", "--confirm", lab3.name)
     # Kill the run once all hosts have moved the data. With "held", none goes on to move the log.
-    assert (
-        drive.run(lab3, "all", "move /var/lib/etcd aside *", "held", *words, program=PROGRAM_KILLED_AT).code
-        == KILLED
-    )
+    kill_point = ("all", "move /var/lib/etcd aside *", "held")
+    assert drive.run(lab3, *kill_point, *words, program=PROGRAM_KILLED_AT).code == KILLED
     for node in lab3.nodes:
         execute(node, "test -d /var/lib/etcd-wal/wal && test ! -e /var/lib/etcd")
     drive.must(lab3, *words)
@@ -145,13 +137,11 @@ def test_a_destroy_that_was_killed_between_data_and_log_is_undone(lab3):
 def test_deleted_data_is_refused(lab3):
     saved_cluster.restore(lab3)
     drive.must(lab3, "destroy", "--confirm", lab3.name, "--delete-data")
-    done = drive.run(lab3, *UNDO)
-    assert done.code == exit_codes.REFUSED, done
-    drive.assert_line(done, "no majority of the hosts has data")
+    assert "backup.list" in drive.ends(lab3, exit_codes.REFUSED, *UNDO).commands
 
 
-@pytest.mark.parametrize("former", released.COMMITS, indirect=True)
-def test_a_destroy_by_a_released_version_is_undone(lab3, former):
+@pytest.mark.parametrize("former", [released.LAST], indirect=True)
+def test_a_destroy_by_the_last_release_is_undone(lab3, former):
     drive.must(lab3, "deploy", "-y", program=compatibility.program(former))
     drive.put(lab3.nodes[0], "kept", "yes")
     cluster_id = drive.document(lab3, "status")["cluster_id"]

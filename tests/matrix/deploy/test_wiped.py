@@ -1,7 +1,6 @@
 """A member whose data is gone never starts with an empty history, or without the record of its votes.
 
 The *marker*, /etc/etcd/member, shows that a host has had a member. Once it exists, the unit refuses to start without data.
-`drive.assert_fails` runs a task, by default `deploy -y`, and asserts its exit code and phrases of its message.
 `drive.assert_untouched` asserts that a block restarts no member, and changes no file on the nodes outside `but`.
 """
 
@@ -52,19 +51,8 @@ def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
     # n2 loses its log, but still runs.
     execute(second, f"rm {DATA}/member/wal/*.wal")
     with drive.assert_untouched(lab3, but=f"n[123]:{DATA}/"):
-        done = drive.assert_fails(
-            lab3,
-            exit_codes.REFUSED,
-            "n2 would not start again after a stop; nothing was changed",
-            task="stop",
-        )
-        drive.assert_line(done, "n2: is running, but", DATA)
-        drive.assert_line(
-            drive.assert_fails(lab3, exit_codes.REFUSED),
-            "n2: is running, but",
-            "Do not restart it",
-            "`replace-node --name n2` now, while the cluster still works",
-        )
+        assert drive.ends(lab3, exit_codes.REFUSED, "stop", "--confirm", lab3.name).hosts.keys() == {"n2"}
+        _assert_deploy_refuses(lab3, "n2", advice="replace-node --name n2")
 
     # n2 loses all its data. Neither systemd nor a task starts it.
     _wipe(second)
@@ -74,31 +62,25 @@ def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
     faults.reboot(second)
     assert _unit_state(second) in ("inactive", "failed")
     with drive.assert_untouched(lab3, but=f"n[13]:{DATA}/"):
-        done = drive.assert_fails(lab3, exit_codes.REFUSED, "nothing was changed")
-        drive.assert_line(done, "n2:", DATA, "empty", "replace-node")
-        done = drive.assert_fails(lab3, exit_codes.FAILED, task="start")
-        assert "nothing was started; left out: n2" in done.out
-        drive.assert_line(done, "n2 is not started:", f"{DATA} is empty", "replaced, never started")
+        _assert_deploy_refuses(lab3, "n2", advice="replace-node --name n2")
+        plan = drive.ends(lab3, exit_codes.FAILED, "start", "-y").json()
+        assert (plan["stages"], plan["incomplete"]) == ([], True)
+        assert any("n2" in note and DATA in note for note in plan["notes"])
     assert [drive.get(node, "precious") for node in (first, third)] == ["kept", "kept"]
     drive.put(third, "precious", "written without n2")
 
     # n3 loses its data too, and with it goes the quorum.
     _wipe(third)
     with drive.assert_untouched(lab3, but=f"n1:{DATA}/"):
-        done = drive.assert_fails(lab3, exit_codes.REFUSED, "nothing was changed")
-        drive.assert_line(done, "n3:", "was member", DATA, "`recover`")
-        done = drive.assert_fails(
-            lab3, exit_codes.REFUSED, "only 1 of 3 members", "which is not a quorum", task="start"
-        )
-        for name in ("n2", "n3"):
-            drive.assert_line(done, f"{name}:", f"{DATA} is empty", "replaced, never started")
+        _assert_deploy_refuses(lab3, "n2", "n3", advice="recover")
+        assert drive.ends(lab3, exit_codes.REFUSED, "start", "-y").hosts.keys() == {"n2", "n3"}
     for node in (second, third):
         _assert_manual_start_fails(node)
 
     # Both hosts are reinstalled, so that they look new.
     each([second, third], lambda node: execute(node, REINSTALL))
     with drive.assert_untouched(lab3, but=f"n1:{DATA}/"):
-        drive.assert_fails(lab3, exit_codes.REFUSED, "lost its quorum", "nothing was changed")
+        drive.ends(lab3, exit_codes.REFUSED, "deploy", "-y", codes="no-quorum")
     assert drive.document(lab3, "status")["tolerates"] == -1  # -1 means that there is no quorum
     assert "member" in execute(first, 'ls "$1"', DATA)
 
@@ -111,8 +93,7 @@ def test_a_reinstalled_host_does_not_come_back_as_the_member_it_was(lab3: Lab) -
     drive.put(first, "precious", "kept")
     execute(second, REINSTALL)
     with drive.assert_untouched(lab3, but=f"n[13]:{DATA}/"):
-        done = drive.assert_fails(lab3, exit_codes.REFUSED, "nothing was changed")
-        drive.assert_line(done, "n2:", "replace-node")
+        _assert_deploy_refuses(lab3, "n2", advice="replace-node --name n2")
     assert drive.get(third, "precious") == "kept"
 
 
@@ -127,8 +108,7 @@ def test_wiped_member_does_not_start_even_if_the_first_deploy_was_killed(lab3: L
     _wipe(second)
     _assert_manual_start_fails(second)
     with drive.assert_untouched(lab3, but=f"n[13]:{DATA}/"):
-        done = drive.assert_fails(lab3, exit_codes.REFUSED, "nothing was changed")
-        drive.assert_line(done, "n2:", "was member", "replace-node")
+        _assert_deploy_refuses(lab3, "n2", advice="replace-node --name n2")
     drive.put(lab3.node("n1"), "still", "served")
 
 
@@ -146,32 +126,22 @@ def test_cluster_that_once_ran_is_not_bootstrapped_again_until_destroyed(lab3: L
     shutil.rmtree(formed_record)  # as if killed after the cluster served, and before that was recorded
     drive.assert_converged(lab3)
     assert not formed_record.exists(), "a plan changes nothing, on the laptop neither"
-    assert "nothing to do" in drive.deploy(lab3).out
+    assert drive.document(lab3, "deploy", "-y")["changes"] == 0
     first = drive.document(lab3, "status")["cluster_id"]
 
     # All hosts are wiped. Only the store knows of the cluster.
     faults.reset(lab3)
-    advice = drive.document(lab3, "status")["advice"]
-    assert len(advice) == 1, advice
-    assert f"cluster {first}, seen running on" in advice[0]
-    assert "All hosts lost their data" in advice[0]
-    for task in ("deploy", "plan"):
-        store_files = drive.folder(lab3.state / "certs")
-        with drive.assert_untouched(lab3):
-            done = drive.assert_fails(
-                lab3,
-                exit_codes.REFUSED,
-                f"cluster {first}, seen running on",
-                "nothing was changed",
-                task=task,
-            )
-        for word in ("n1:", "n2:", "n3:"):
-            drive.assert_line(done, word, f"{DATA} does not exist")
-        drive.assert_line(done, "mount", "restore", "`destroy`")
-        assert drive.folder(lab3.state / "certs") == store_files
+    assert drive.ends(lab3, 0, "status", naming=[first]).json()["advice_codes"] == ["hosts-blank"]
+    store_files = drive.folder(lab3.state / "certs")
+    with drive.assert_untouched(lab3):
+        for words in (["deploy", "-y"], ["plan"]):
+            done = drive.ends(lab3, exit_codes.REFUSED, *words, naming=[first])
+            assert done.hosts.keys() == {"n1", "n2", "n3"}
+            assert {"restore --from latest", "destroy"} <= set(done.commands)
+    assert drive.folder(lab3.state / "certs") == store_files
 
     # `destroy` removes the record.
-    assert f"its record (cluster {first}" in drive.must(lab3, "destroy", "--confirm", lab3.name).err
+    drive.ends(lab3, 0, "destroy", "--confirm", lab3.name, naming=[first])
     drive.deploy(lab3)
     assert drive.document(lab3, "status")["cluster_id"] != first
 
@@ -179,7 +149,6 @@ def test_cluster_that_once_ran_is_not_bootstrapped_again_until_destroyed(lab3: L
 @pytest.mark.preinstalled
 def test_second_inventory_with_the_same_cluster_name_is_refused(lab3: Lab) -> None:
     """Two inventories in one folder would share CAs and token. The second one's hosts get nothing, and are not ours."""
-    first, second, third = lab3.nodes
     text = lab3.inventory.read_text()
     other = lab3.inventory.with_name("other.yaml")
     first_line, *other_lines = (f"  {node.name}: {node.address}\n" for node in lab3.nodes)
@@ -189,6 +158,7 @@ def test_second_inventory_with_the_same_cluster_name_is_refused(lab3: Lab) -> No
     # This inventory has n1, and the other has n2 and n3.
     drive.deploy(lab3)
     store_files = drive.folder(lab3.state / "certs")
+    values = [f"certs/{lab3.name}", str(other), *(node.address for node in lab3.nodes)]
     with drive.assert_untouched(lab3, but=f"n1:{DATA}/"):
         for words in (
             ["deploy", "-y"],
@@ -197,14 +167,15 @@ def test_second_inventory_with_the_same_cluster_name_is_refused(lab3: Lab) -> No
             ["stop", "--confirm", lab3.name],
             ["destroy", "--confirm", lab3.name],
         ):
-            done = drive.run(lab3, *words, inventory=other)
-            assert done.code == exit_codes.REFUSED, done
-            drive.assert_line(
-                done, f"certs/{lab3.name}", first.address, str(other), second.address, third.address
-            )
-            drive.assert_line(done, "another `cluster:` name")
+            drive.ends(lab3, exit_codes.REFUSED, *words, naming=values, inventory=other)
     assert not drive.changed_paths(store_files, drive.folder(lab3.state / "certs"))
     drive.assert_converged(lab3)
+
+
+def _assert_deploy_refuses(lab: Lab, *without_data: str, advice: str) -> None:
+    done = drive.ends(lab, exit_codes.REFUSED, "deploy", "-y", naming=[DATA])
+    assert done.host_codes == dict.fromkeys(without_data, "data-lost")
+    assert advice in done.commands
 
 
 def _kill_deploy_after_start(lab: Lab) -> None:
