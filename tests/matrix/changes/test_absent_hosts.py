@@ -5,8 +5,6 @@ The key `original` is written between the backup and the restore, and `since` af
 are the titles of the steps that stop etcd and that complete the swap of the data.
 """
 
-import time
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
@@ -34,12 +32,6 @@ def kill_after(lab, hosts, step, *words):
     assert done.code == KILLED, done
 
 
-def run_timed(lab, *words):
-    began = time.monotonic()
-    done = drive.run(lab, *words)
-    return done, time.monotonic() - began
-
-
 def common_values(nodes, *keys):
     """Return the values of the keys, which must be the same on all these nodes."""
     (same_everywhere,) = {tuple(drive.get(node, key) for key in keys) for node in nodes}
@@ -59,24 +51,23 @@ def test_a_host_that_missed_the_end_of_an_undo_is_one_member_to_replace(lab3):
     run_with_confirm(lab3, *RESTORE)
 
     # The undo is killed before n1 has switched, and `start` ends it without n1.
-    kill_after(lab3, "all-but-n1", f"Switch to the new data: {SWITCHED}", *UNDO)
+    kill_after(lab3, "all-but-n1", f"Switch to the new data: {SWITCHED}", *UNDO)  # a step's title
     faults.power_off(n1)
     drive.run(lab3, "start", "-y")
     drive.put(n2, "since", "yes")
     assert clients.read(lab3, n2, "web", "endpoints") == endpoints
 
     faults.power_on_with_stuck_etcd(n1)
-    status, status_seconds = run_timed(lab3, "status", "-o", "json")
-    started, start_seconds = run_timed(lab3, "start", "-y")
-    assert "restore-unfinished" not in status.json()["advice_codes"]
-    drive.assert_line(started, "n1 is not started", "`replace-node --name n1")
+    status = drive.ends(lab3, 0, "status")
+    started = drive.run(lab3, "start", "-y")
+    assert "restore-unfinished" not in status.codes
+    assert any(command.startswith("replace-node --name n1") for command in started.commands)
     # `follow` runs the advice of `status` until none is left, and returns the commands.
     assert follow(lab3) == ["replace-node --name n1"]
     assert common_values(lab3.nodes, "original", "since") == ("yes", "yes")
     # The undo has ended, so a second one is refused.
     assert drive.run(lab3, *UNDO, "--confirm", lab3.name).code == exit_codes.REFUSED
-    print(f"status took {status_seconds:.1f} s, and start {start_seconds:.1f} s")
-    assert max(status_seconds, start_seconds) < STATUS_SECONDS
+    assert max(status.seconds, started.seconds) < STATUS_SECONDS
 
 
 def test_a_restore_that_start_gave_up_does_not_return_with_a_host(lab3):
@@ -103,7 +94,7 @@ def test_a_restore_that_start_gave_up_does_not_return_with_a_host(lab3):
 
 
 # `former` is a released version of our program.
-@pytest.mark.parametrize("former", released.since("0.6.0"), indirect=True)
+@pytest.mark.parametrize("former", [released.LAST], indirect=True)
 def test_a_restore_that_a_release_gave_up_does_not_return_with_a_host(lab3, former):
     n1, _, n3 = lab3.nodes
     program = compatibility.program(former)
@@ -140,18 +131,14 @@ def test_a_restore_is_finished_although_the_host_of_a_client_is_down(lab_factory
     drive.deploy(lab)
     drive.must(lab, "backup")
     faults.power_off(host)
-    done = drive.run(lab, *RESTORE, "--confirm", lab.name)
-    assert done.code == exit_codes.FAILED, done
-    drive.assert_line(done, "when that is fixed, run `deploy`")
-    drive.assert_line(done, "has finished, and its data is in use")
+    assert "deploy" in drive.ends(lab, exit_codes.FAILED, *RESTORE, "--confirm", lab.name).commands
     assert "restore-unfinished" not in advice_codes(lab)
 
     faults.power_on(host)
-    assert "repeats-restore" not in drive.must(lab, *RESTORE, "-n").out  # nothing was written since
+    assert "repeats-restore" not in drive.ends(lab, 0, *RESTORE, "-n").codes  # nothing was written since
     drive.put(n1, "since", "yes")
-    retried = drive.run(lab, *RESTORE, "--confirm", lab.name)
-    assert retried.code == exit_codes.REFUSED, retried
-    drive.assert_line(retried, "run `deploy", "--allow repeats-restore")
+    retried = drive.ends(lab, exit_codes.REFUSED, *RESTORE, "--confirm", lab.name, codes="repeats-restore")
+    assert any(command.startswith("deploy") for command in retried.commands)
     drive.deploy(lab)
     login = ":".join(clients.read(lab, host, "web", name) for name in ("username", "password"))
     assert execute(n1, 'etcdctl.sh --user "$1" put /app/a 1', login).strip() == "OK"

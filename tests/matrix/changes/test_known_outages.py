@@ -32,6 +32,7 @@ from tests.cluster import clients, drive, invariants
 from tests.cluster.killing import KILLED
 from tests.cluster.matrix import AWAIT_WRITE
 from tests.cluster.matrix_tasks import await_healthy, leave_learner
+from tests.cluster.status_queries import member_ids
 from tests.journals import read, runs
 from tests.lab import faults
 from tests.lab.fixture_types import NEWEST, Release
@@ -61,7 +62,7 @@ do n=$((n+1)); [ $n -lt 60 ] || exit 1; sleep 0.5; done"""
 @contextmanager
 def member_down(lab: Lab) -> Iterator[None]:
     """Row 1: the member that was restarted last does not serve yet, or never will."""
-    execute(lab.node("n3"), "systemctl stop etcd")
+    drive.stop_members(lab.node("n3"))
     try:
         yield
     finally:
@@ -104,7 +105,7 @@ def no_fault(lab: Lab) -> Iterator[None]:
 
 @dataclass(frozen=True)
 class Incident:
-    """The cluster's fault, the text of the gate's refusal, and what happens during an ungated restart."""
+    """The cluster's fault, the code of the gate's refusal, and what happens during an ungated restart."""
 
     fault: Callable[[Lab], AbstractContextManager[None]]
     refusal: str
@@ -119,11 +120,11 @@ class Incident:
 
 
 INCIDENTS = (
-    Incident(member_down, refusal="n3 does not respond"),
-    Incident(unstarted_voter, refusal="is a voter that never started: run `remove-node --name"),
-    Incident(reboot_scheduled, refusal="n3 is shutting down", meanwhile=reboot_n3),
-    Incident(no_fault, refusal="the cluster will be unavailable", mistake="one_batch", nodes=()),
-    Incident(no_fault, refusal="the plan has no safety check for 'restart n", mistake="by_the_way", nodes=()),
+    Incident(member_down, refusal="too-few-voters"),
+    Incident(unstarted_voter, refusal="never-started"),
+    Incident(reboot_scheduled, refusal="too-few-voters", meanwhile=reboot_n3),
+    Incident(no_fault, refusal="outage", mistake="one_batch", nodes=()),
+    Incident(no_fault, refusal="refused", mistake="by_the_way", nodes=()),
 )
 
 
@@ -158,9 +159,9 @@ def test_gate_refuses_a_restart_that_would_stop_writes(
     before = drive.start_counts(lab)
     with incident.fault(lab):
         with clients.writing(lab, tmp_path, retry=True) as gated:
-            refused = drive.run(lab, *RESTART, *incident.nodes, program=with_bug("gated", incident.mistake))
-        assert refused.code == exit_codes.REFUSED, refused
-        assert incident.refusal in refused.err, refused
+            program = with_bug("gated", incident.mistake)
+            refused = drive.ends(lab, exit_codes.REFUSED, *RESTART, *incident.nodes, program=program)
+        assert refused.json()["error_code"] == incident.refusal, refused
         assert max(client.longest_gap for client in gated.values()) < OUTAGE_SECONDS, clients.summary(gated)
         assert drive.start_counts(lab)["n1"] == before["n1"]
 
@@ -192,9 +193,8 @@ def test_host_is_not_wiped_while_its_member_is_still_listed(lab: Lab) -> None:
     words = ("remove-node", "--name", "n3", "--no-canary", "-y", "--confirm", lab.name)
     host = lab.node("n3")
     before = drive.pids(lab)
-    refused = drive.run(lab, *words, program=with_bug("gated", "missed_removal"))
-    assert refused.code == exit_codes.REFUSED, refused
-    drive.assert_line(refused, "Stop n3", "is still in the member list")
+    refused = drive.ends(lab, exit_codes.REFUSED, *words, program=with_bug("gated", "missed_removal"))
+    assert member_ids(lab)["n3"] in refused.json()["error"]
     assert drive.pids(lab) == before
 
     ungated_run = drive.run(lab, *words, program=with_bug("ungated", "missed_removal"))
@@ -223,9 +223,7 @@ def test_stopped_learner_is_not_promoted(
     execute(pair.node("n2"), STOP_WHEN_CAUGHT_UP)
     words = ("promote", "--name", "n2", "--no-canary", "-y", "--confirm", pair.name)
 
-    done = drive.run(pair, *words, program=with_bug("gated"))
-    assert done.code == exit_codes.REFUSED, done
-    drive.assert_line(done, "n2 does not respond: start it first")
+    drive.ends(pair, exit_codes.REFUSED, *words, codes="no-response", program=with_bug("gated"))
     drive.put(alone.nodes[0], "meanwhile", "it")
 
     process = drive.start(pair, *words, program=with_bug("ungated"))

@@ -1,7 +1,6 @@
 """Faults on a running cluster. Each is reported correctly, no task makes it worse, and the cluster recovers.
 
-`drive.assert_fails` runs `deploy -y`, and asserts its exit code and phrases of its message. `drive.assert_untouched`
-asserts that a block changes no process and no file on the nodes, apart from etcd's data.
+`drive.assert_untouched` asserts that a block changes no process and no file on the nodes, apart from etcd's data.
 """
 
 import re
@@ -27,6 +26,7 @@ from tests.lab.fixture_types import NEWEST, Release
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 DATA = "/var/lib/etcd/"
+DEPLOY = ("deploy", "-y")
 
 
 @pytest.fixture(scope="module")
@@ -56,33 +56,27 @@ def test_deploy_is_refused_without_the_original_certificates(lab: Lab, tmp_path:
     copy = tmp_path / "inventory.yaml"
     shutil.copy(lab.inventory, copy)
     with drive.assert_untouched(lab, but=DATA):
-        done = drive.assert_fails(lab, exit_codes.REFUSED, "nothing was changed", inventory=copy)
-        drive.assert_line(done, "n1, n2, n3 are members", "no CA on this computer")
-        drive.assert_line(
-            done, "`certs.restore --from-hosts`", f"certs/{lab.name}", "put it back. Only if there is no copy"
-        )
+        done = drive.ends(lab, exit_codes.REFUSED, *DEPLOY, naming=[f"certs/{lab.name}"], inventory=copy)
+        assert "certs.restore --from-hosts" in done.commands
         assert not (tmp_path / "certs").exists()
 
         # Now with another CA beside the copy.
         cluster = reader.load(copy)
         store = Store.beside(cluster)
         store.save(store.prepare(cluster, datetime.now(UTC)))
-        done = drive.assert_fails(lab, exit_codes.REFUSED, "nothing was changed", inventory=copy)
-        drive.assert_line(done, f"{lab.name} was not deployed with the certificates in certs/{lab.name}")
-        drive.assert_line(done, "`certs.restore --from-hosts`")
+        done = drive.ends(lab, exit_codes.REFUSED, *DEPLOY, codes="not-ours", inventory=copy)
+        assert "certs.restore --from-hosts" in done.commands
 
 
 def test_recover_is_refused_while_members_outside_the_inventory_run(lab: Lab, tmp_path: Path) -> None:
     inventory = tmp_path / "inventory.yaml"
     inventory.write_text(re.sub(r"^  n[23]: .*\n", "", lab.inventory.read_text(), flags=re.M))
     shutil.copytree(lab.state / "certs", tmp_path / "certs")
-    execute(lab.nodes[0], "systemctl stop etcd")
+    drive.stop_members(lab.nodes[0])
     try:
         with drive.assert_untouched(lab, but=DATA):
-            done = drive.run(lab, "recover", "--confirm", lab.name, inventory=inventory)
-        assert done.code == exit_codes.REFUSED, done
-        drive.assert_line(done, f"would keep running as a second {lab.name}: n2, n3;")
-        drive.assert_line(done, "n3: ", "responds to n1, and has n1 in its member list")
+            done = drive.ends(lab, exit_codes.REFUSED, "recover", "--confirm", lab.name, inventory=inventory)
+        assert done.hosts.keys() == {"n2", "n3"}
     finally:
         execute(lab.nodes[0], "systemctl start etcd")
 
@@ -94,9 +88,8 @@ def test_inventory_of_another_cluster_is_refused(lab: Lab, tmp_path: Path) -> No
     shutil.copytree(lab.state / "certs" / lab.name, tmp_path / "certs" / "other")
     certs = drive.folder(tmp_path / "certs")
     with drive.assert_untouched(lab, but=DATA):
-        done = drive.assert_fails(lab, exit_codes.REFUSED, "nothing was changed", inventory=inventory)
-    for node in lab.nodes:
-        drive.assert_line(done, f"{node.name}:", f"member of the cluster {lab.name}", "not of other")
+        done = drive.ends(lab, exit_codes.REFUSED, *DEPLOY, codes="not-ours", inventory=inventory)
+    assert all(lab.name in done.hosts[node.name] for node in lab.nodes)
     assert drive.folder(tmp_path / "certs") == certs
 
 
@@ -112,9 +105,10 @@ def test_changed_host_key_is_refused_with_both_fingerprints(lab: Lab) -> None:
     )
     execute(node, "ssh-keygen -q -A && systemctl restart ssh")
     try:
-        done = drive.assert_fails(lab, exit_codes.UNREACHABLE, "has changed", "ssh-keygen -R")
-        drive.assert_line(done, "n2", before, _fingerprint(node, "ecdsa"), f"{lab.known_hosts}:")
-        (command,) = re.findall(r"`(ssh-keygen -lf \S+)` on the host's console", done.err)
+        values = [before, _fingerprint(node, "ecdsa"), f"{lab.known_hosts}:", "ssh-keygen -R"]
+        done = drive.ends(lab, exit_codes.UNREACHABLE, *DEPLOY, naming=values)
+        assert done.host_codes == {"n2": "host-key"}
+        (command,) = {command for command in done.commands if command.startswith("ssh-keygen -lf")}
         assert _fingerprint(node, "ecdsa") in execute(node, command)
         assert lab.known_hosts.read_text() == known_hosts_text
     finally:
@@ -126,9 +120,9 @@ def test_unknown_host_key_is_refused_unless_accept_new_is_set(lab: Lab, tmp_path
     inventory = lab.inventory.with_name("accept.yaml")
     text = lab.inventory.read_text()
     inventory.write_text(text.replace(f"known_hosts: {lab.known_hosts}", f"known_hosts: {known_hosts}"))
-    done = drive.assert_fails(lab, exit_codes.UNREACHABLE, "is unknown", "accept-new", inventory=inventory)
+    done = drive.ends(lab, exit_codes.UNREACHABLE, *DEPLOY, naming=["accept-new"], inventory=inventory)
     for node in lab.nodes:
-        drive.assert_line(done, f"{node.name}:", _fingerprint(node, "ed25519"))
+        assert _fingerprint(node, "ed25519") in done.hosts[node.name]
     assert not known_hosts.exists()
 
     # With `accept-new`, a deploy records the keys.
@@ -142,7 +136,7 @@ def test_unknown_host_key_is_refused_unless_accept_new_is_set(lab: Lab, tmp_path
 
     # A key that has changed is still refused.
     known_hosts.write_text("\n".join([_with_key_of(entries[0], entries[1]), *entries[1:]]) + "\n")
-    drive.assert_fails(lab, exit_codes.UNREACHABLE, "has changed", inventory=inventory)
+    drive.ends(lab, exit_codes.UNREACHABLE, *DEPLOY, codes="host-key", inventory=inventory)
     inventory.unlink()
 
 
@@ -159,13 +153,12 @@ def _fingerprint(node: LabNode, kind: str) -> str:
 
 
 def test_lost_quorum_is_reported_and_fixed_by_start(lab: Lab) -> None:
-    down = lab.nodes[1:]
-    each(down, lambda node: execute(node, "systemctl stop etcd"))
+    drive.stop_members(*lab.nodes[1:])
     with drive.assert_untouched(lab, but=DATA):
-        done = drive.assert_fails(lab, exit_codes.REFUSED, "lost its quorum", "→ run `start`")
-        for node in down:
-            drive.assert_line(done, f"{node.name}:", "inactive")
-        assert "there is no quorum" in drive.must(lab, "status").out
+        done = drive.ends(lab, exit_codes.REFUSED, *DEPLOY, codes="no-quorum")
+        assert done.hosts.keys() >= {"n2", "n3"}
+        assert "start" in done.commands
+        assert drive.document(lab, "status")["tolerates"] == -1  # -1 means that there is no quorum
     assert _health_by_node(lab) == {"n1": False, "n2": False, "n3": False}
 
     # Also make sudo fail on n1. `start` must leave n1 out, and start the other two.
@@ -173,12 +166,10 @@ def test_lost_quorum_is_reported_and_fixed_by_start(lab: Lab) -> None:
     sudo = "/usr/local/sbin/sudo"
     execute(without_sudo, f"printf '#!/bin/sh\\nexit 1\\n' >{sudo} && chmod 755 {sudo}")
     try:
-        assert (
-            "the state of n1 is unknown: sudo does not let ops run commands" in drive.must(lab, "status").out
-        )
-        drive.assert_line(
-            drive.must(lab, "start", "-y"), "n1 is not started: sudo does not let ops run commands"
-        )
+        assert "sudo" in _members(lab)[0]["error"]
+        plan = drive.document(lab, "start", "-y")
+        assert {step["host"] for stage in plan["stages"] for step in stage["steps"]} == {"n2", "n3"}
+        assert any("n1" in note and "sudo" in note for note in plan["notes"])
     finally:
         execute(without_sudo, f"rm {sudo}")
 
@@ -190,17 +181,16 @@ def test_powered_off_host_is_reported_and_deploy_changes_nothing(lab: Lab) -> No
     try:
         drive.edit(lab, settings='{snapshot-count: "20000"}')
         with drive.assert_untouched(replace(lab, nodes=rest), but=DATA):
-            done = drive.assert_fails(lab, exit_codes.UNREACHABLE, gone.address)
-        assert "n3" in done.err
-        health = drive.run(lab, "health")
-        assert health.code == exit_codes.FAILED
-        lines = [line.split()[:3] for line in health.out.splitlines()]
-        # The lines begin with "URL is healthy:" or "URL is unhealthy:", in the order of the nodes.
-        assert lines[2] == [f"https://{gone.address}:2379", "is", "unhealthy:"], str(health)
-        assert [line[2] for line in lines[:2]] == ["healthy:"] * 2, str(health)
+            done = drive.ends(lab, exit_codes.UNREACHABLE, *DEPLOY, naming=[gone.address])
+        assert done.hosts.keys() == {"n3"}
+        assert _health_by_node(lab) == {"n1": True, "n2": True, "n3": False}
         status = drive.document(lab, "status")
         assert status["tolerates"] == 0
         assert {row["node"]: row["role"] for row in status["members"]}["n3"] == "unreachable"
+
+        # Only what needs n3 fails.
+        assert drive.must(lab, "etcdctl", "-c", "put a b").out == "OK\n"
+        assert drive.run(lab, "etcdctl", "-c", "get a", "--node", "n3").code == exit_codes.UNREACHABLE
     finally:
         drive.edit(lab, settings="{}")
         faults.power_on(gone)
@@ -222,11 +212,10 @@ def test_hanging_member_is_reported_and_restarted_first(lab: Lab) -> None:
     pid = drive.pids(lab)[hung.name]
     execute(hung, f"kill -STOP {pid}")
     try:
-        done = drive.assert_fails(lab, exit_codes.FAILED)
-        drive.assert_line(done, f"{hung.name} ", "is frozen", "systemctl kill -s CONT etcd")
+        drive.ends(lab, exit_codes.FAILED, *DEPLOY, naming=["`sudo systemctl kill -s CONT etcd`"])
         assert drive.pids(lab)[hung.name] == pid
         drive.edit(lab, settings='{snapshot-count: "40000"}')
-        assert "every member is healthy" in drive.deploy(lab).out
+        drive.deploy(lab)
         assert restarts_in(last_plan(lab))[0] == hung.name
     finally:
         execute(hung, f"kill -CONT {pid} 2>/dev/null || true")
@@ -246,12 +235,9 @@ def test_partitioned_member_is_reported_and_changes_are_refused(lab: Lab) -> Non
         assert status["tolerates"] == 0
         drive.edit(lab, settings='{snapshot-count: "20000"}')
         with drive.assert_untouched(lab, but=DATA):
-            done = drive.assert_fails(
-                lab, exit_codes.REFUSED, f"{isolated.name} is running but disconnected from its peers"
-            )
-        drive.assert_line(
-            done, f"{peer.name}:", f"port 2380 of {peer.name}", f"from {isolated.name}", "a firewall drops"
-        )
+            done = drive.ends(lab, exit_codes.REFUSED, *DEPLOY)
+        assert isolated.name in done.json()["error"]
+        assert all(value in done.hosts[peer.name] for value in ("2380", isolated.name)), done
         assert done.seconds < 30, str(done)
     finally:
         faults.rejoin(lab)
@@ -274,9 +260,9 @@ def test_tasks_work_with_etcd_auth_enabled(lab: Lab) -> None:
         assert _health_by_node(lab) == {"n1": True, "n2": True, "n3": True}
         status = drive.document(lab, "status")
         assert (status["tolerates"], status["advice"]) == (1, [])
-        assert "nothing to do" in drive.deploy(lab).out
+        assert drive.document(lab, *DEPLOY)["changes"] == 0
         drive.edit(lab, settings='{snapshot-count: "30000"}')
-        assert "every member is healthy" in drive.deploy(lab).out
+        drive.deploy(lab)
         drive.assert_converged(lab)
         assert drive.get(n1, "precious") == "kept"
     finally:

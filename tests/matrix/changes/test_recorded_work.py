@@ -41,8 +41,7 @@ def test_a_killed_revocation_is_named_until_deploy_has_finished_it(lab, tmp_path
     drive.must(lab, "certs.issue", "--name", "app", "--out", str(tmp_path / "app"))
     kill_after_a_restart(lab, "certs.revoke", "--name", "app")
     found = advice(lab)
-    assert found["change-unfinished"].startswith("certs.revoke, begun by "), found
-    assert found["change-unfinished"].endswith("run `deploy`")
+    assert all(value in found["change-unfinished"] for value in ("certs.revoke", "`deploy`")), found
 
     earlier_runs = len(runs(read(journal_path(lab.inventory))))
     finishing = drive.start(lab, "deploy", "-y")
@@ -52,9 +51,9 @@ def test_a_killed_revocation_is_named_until_deploy_has_finished_it(lab, tmp_path
         meanwhile = drive.must(lab, "status", "-o", "json")
     finally:
         finishing.send_signal(signal.SIGCONT)
-    codes = meanwhile.json()["advice_codes"]
-    assert "change-running" in codes, meanwhile
-    assert "unfinished" not in f"{codes}{meanwhile.err}", meanwhile
+    assert "change-running" in meanwhile.codes, meanwhile
+    assert not any("unfinished" in code for code in meanwhile.codes), meanwhile
+    assert "`deploy`" not in meanwhile.err, meanwhile  # nor do its last lines advise to finish the change
     assert drive.finish(finishing).code == 0
     assert advice(lab) == {}
 
@@ -65,8 +64,8 @@ def test_a_killed_restart_is_advised_for_the_other_members(lab):
     waiting = [name for name, pid in drive.pids(lab).items() if pid and pid == before[name]]
     command = ["restart", *(word for name in waiting for word in ("--node", name))]
     assert len(waiting) == 2
-    assert advice(lab)["change-unfinished"].endswith(f"run `{' '.join(command)}`")
-    assert "unfinished" not in drive.must(lab, *command, "-y").err
+    assert f"`{' '.join(command)}`" in advice(lab)["change-unfinished"]
+    assert " ".join(command) not in drive.must(lab, *command, "-y").commands
     assert '"unfinished": []' in execute(lab.node("n1"), "cat /var/lib/etcdctl-remote/last-change")
 
 
@@ -74,12 +73,11 @@ def test_a_killed_change_of_the_port_is_named_and_its_last_endpoint_stays(lab):
     drive.edit(lab, ports="{client: 2479}")
     for _ in range(2):
         kill_after_a_restart(lab, "deploy")
-    found = advice(lab)
-    assert list(found) == ["change-unfinished", "last-endpoint"], found
-    last = found["last-endpoint"].split()[0]
+    status = drive.document(lab, "status")
+    assert status["advice_codes"] == ["change-unfinished", "last-endpoint"], status
+    (last,) = next(finding["nodes"] for finding in status["findings"] if finding["code"] == "last-endpoint")
     pids = drive.pids(lab)
-    refused = drive.run(lab, "restart", "--node", last, "-y", "-o", "json")
-    assert (refused.code, refused.json()["error_code"]) == (exit_codes.REFUSED, "last-endpoint")
+    drive.ends(lab, exit_codes.REFUSED, "restart", "--node", last, "-y", codes="last-endpoint")
     assert drive.pids(lab) == pids
     drive.deploy(lab)
     assert advice(lab) == {}
@@ -89,12 +87,12 @@ def test_a_replacement_is_named_after_its_new_host_has_died(lab, release):
     release(NEWEST)
     command = "replace-node --name n3 --with n4"
     drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
-    kill_point = ("all", "promote n4 to a voter", "held")
+    kill_point = ("all", "promote n4 *", "held")
     killed = drive.run(lab, *kill_point, *command.split(), "-y", program=PROGRAM_KILLED_AT)
     assert killed.code == KILLED, killed
-    execute(lab.node("n4"), "systemctl stop etcd ssh.socket ssh || :")
+    execute(lab.node("n4"), "systemctl stop ssh.socket ssh etcd || :")
     found = advice(lab)
-    assert f"once n4 is reachable, run `{command}`" in found["member-change-unfinished"], found
+    assert f"`{command}`" in found["member-change-unfinished"], found
 
     execute(lab.node("n4"), "systemctl start etcd ssh")
     until(lambda: drive.run(lab, "health").code == 0)

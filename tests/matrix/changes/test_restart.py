@@ -51,32 +51,33 @@ def test_may_and_restart_refuse_while_another_member_is_down(lab3: Lab) -> None:
     allowed = drive.document(lab3, "may", "--act", "restart", "--node", "n1")
     assert allowed["answer"] == "yes"
     assert [member["counts"] for member in allowed["members"]] == [True] * 3  # towards the quorum
-    needs_confirmation = drive.run(lab3, "may", "--act", "stop", "--node", "n1", "-o", "json")
-    assert needs_confirmation.code == exit_codes.REFUSED
-    assert needs_confirmation.json()["answer"] == "confirm"
+    stopping = drive.ends(lab3, exit_codes.REFUSED, "may", "--act", "stop", "--node", "n1")
+    assert stopping.json()["answer"] == "confirm"
+    drive.ends(lab3, exit_codes.USAGE, "may", "--act", "jump", naming=["--act jump", "--node"])
+    drive.ends(lab3, exit_codes.USAGE, "restart", "--node", "n9", naming=["n9"])
 
     # n2 is down.
-    execute(n2, "systemctl stop etcd")
-    while_down = drive.run(lab3, "may", "--act", "restart", "--node", "n1", "-o", "json")
-    assert while_down.code == exit_codes.REFUSED
-    assert "n2 does not respond" in while_down.json()["refusals"][0]
+    drive.stop_members(n2)
+    assert _why_n1_may_not_restart(lab3) == {"n2": "no-response"}
     before = drive.pids(lab3)
-    refused = drive.run(lab3, "restart", "-y", "--node", "n1")
-    assert refused.code == exit_codes.REFUSED
-    drive.assert_line(refused, "a quorum needs 2", "n2 does not respond")
-    drive.assert_line(refused, "→ fix that first")
+    drive.ends(lab3, exit_codes.REFUSED, "restart", "-y", "--node", "n1", codes="too-few-voters")
+    assert "`start`" in drive.ends(lab3, exit_codes.REFUSED, "restart", "-y").hosts["n2"]
     assert drive.pids(lab3) == before
-    drive.assert_fails(lab3, exit_codes.REFUSED, "n2: etcd is not running: run `start`", task="restart")
     drive.must(lab3, "start", "-y")
 
     # n2 is about to reboot.
     execute(n2, "shutdown -r +30")
-    while_shutting_down = drive.run(lab3, "may", "--act", "restart", "--node", "n1", "-o", "json")
+    assert _why_n1_may_not_restart(lab3) == {"n2": "host-busy"}
     execute(n2, "shutdown -c")
-    assert while_shutting_down.code == exit_codes.REFUSED
-    assert "n2 is shutting down" in while_shutting_down.json()["refusals"][0]
 
     _assert_closed_peer_port_is_refused(lab3, n2)
+
+
+def _why_n1_may_not_restart(lab: Lab) -> dict[str, str]:
+    """Return the code for each member that does not count towards the quorum."""
+    answer = drive.ends(lab, exit_codes.REFUSED, "may", "--act", "restart", "--node", "n1").json()
+    assert answer["refusal_codes"] == ["too-few-voters"]
+    return {member["name"]: member["why_code"] for member in answer["members"] if not member["counts"]}
 
 
 def _assert_closed_peer_port_is_refused(lab: Lab, node: LabNode) -> None:
@@ -86,29 +87,9 @@ def _assert_closed_peer_port_is_refused(lab: Lab, node: LabNode) -> None:
     for task in ("restart", "deploy"):
         if task == "deploy":
             drive.edit(lab, settings="{heartbeat-interval: 200}")  # so that `deploy` has to restart
-        drive.assert_fails(
-            lab,
-            exit_codes.REFUSED,
-            "would not be able to reconnect to each other after a restart",
-            "port 2380 of n2",
-            "from n1",
-            task=task,
-        )
+        done = drive.ends(lab, exit_codes.REFUSED, task, "-y")
+        assert all(value in done.hosts["n2"] for value in ("2380", "n1")), done
     assert drive.pids(lab) == before
     execute(node, f"iptables -w -D INPUT {REJECT_NEW_PEERS}")
     drive.deploy(lab)
     assert len(restarted_nodes(before, drive.pids(lab))) == 3
-
-
-@pytest.mark.parametrize(
-    ("words", "message"),
-    [
-        (("restart", "--node", "n9"), "n9: no such node in the inventory"),
-        (("may", "--act", "jump", "--node", "n1"), "one of: stop, restart, remove"),
-        (("may",), "--node is missing"),
-    ],
-)
-def test_bad_input_exits_2_with_a_hint(lab3: Lab, words: tuple[str, ...], message: str) -> None:
-    done = drive.run(lab3, *words)
-    assert done.code == exit_codes.USAGE, done
-    assert message in done.err

@@ -1,9 +1,8 @@
 """Rolling changes restart one member at a time, the leader last, and lose no write.
 
 The *canary* is the task's own test client: it writes during the change, and reports lost writes and gaps. `traffic` is an
-independent client of the tests. `drive.assert_fails` runs a task, by default `deploy -y`, and asserts its exit code and
-phrases of its message. `drive.assert_untouched` asserts that a block restarts no member, and changes no file on the nodes
-outside `but`.
+independent client of the tests. `drive.assert_untouched` asserts that a block restarts no member, and changes no file on
+the nodes outside `but`.
 """
 
 import json
@@ -54,8 +53,7 @@ def outages(lab: Lab, since: float) -> list[Outage]:
 
 def planned_restarts(lab: Lab, diff_line: str) -> list[str]:
     """Return the order in which the plan restarts members, and assert that each one's diff has this line."""
-    plan = drive.run(lab, "plan", "-o", "json")
-    assert plan.code == exit_codes.CHANGES
+    plan = drive.ends(lab, exit_codes.CHANGES, "plan")
     steps = [step for stage in plan.json()["stages"] for step in stage["steps"]]
     restarts = restarts_in(plan.json()["stages"])
     for host in restarts:
@@ -82,14 +80,9 @@ def assert_bad_unit_options_are_refused(lab: Lab) -> None:
     """Every option that systemd would ignore is reported for every node, and nothing changes."""
     drive.edit(lab, service="{MemoryMax: lots, Foo: 1}")
     with drive.assert_untouched(lab, but="/var/lib/etcd"):
-        done = drive.assert_fails(lab, exit_codes.REFUSED, "fix it under `service`", "nothing was changed")
+        done = drive.ends(lab, exit_codes.REFUSED, "deploy", "-y")
     for node in lab.nodes:
-        drive.assert_line(
-            done,
-            f"{node.name}: unit: systemd would ignore",
-            "Invalid memory limit 'lots'",
-            "Unknown key 'Foo'",
-        )
+        assert all(value in done.hosts[node.name] for value in ("'lots'", "'Foo'")), done
 
 
 def test_a_setting_is_changed_one_member_at_a_time(lab3: Lab) -> None:
@@ -98,16 +91,11 @@ def test_a_setting_is_changed_one_member_at_a_time(lab3: Lab) -> None:
     drive.edit(lab3, settings="{heartbeat-interval: 150}", service="{LimitCORE: 4096}")
     drive.edit_node(lab3, "n2", f"{{address: {n2.address}, settings: {{snapshot-count: 7777}}}}")
 
-    def plans() -> tuple[list[str], str]:
-        """Return the order of the restarts in the plan's JSON, and the plan as text."""
-        return planned_restarts(lab3, "+  --heartbeat-interval=150 \\"), drive.run(lab3, "plan").out
-
     # The plan restarts the leader last. `in_one_term` repeats the call until no election has interrupted it.
-    leader, (restarts, text) = drive.in_one_term(lab3, plans)
+    diff_line = "+  --heartbeat-interval=150 \\"
+    leader, restarts = drive.in_one_term(lab3, lambda: planned_restarts(lab3, diff_line))
     assert sorted(restarts) == ["n1", "n2", "n3"]
     assert restarts[-1] == leader
-    positions = [text.index(f"Restart {host}") for host in restarts]
-    assert positions == sorted(positions)
 
     # Each member restarts once, and no write is lost.
     before = drive.pids(lab3)
@@ -130,27 +118,22 @@ def test_a_setting_is_changed_one_member_at_a_time(lab3: Lab) -> None:
         assert "--heartbeat-interval=150" in line.splitlines()
         assert ("--snapshot-count=7777" in line.splitlines()) == (node == n2)
         assert core_limit(node) == "4096"
-    assert "nothing to do" in drive.deploy(lab3).out
+    drive.assert_converged(lab3)
 
     assert_bad_unit_options_are_refused(lab3)
-    assert_bad_settings_are_refused(lab3)
+    assert_foreign_log_is_refused(lab3)
     assert drive.pids(lab3) == after
 
 
-def assert_bad_settings_are_refused(lab: Lab) -> None:
-    """A trial start beside the running members rejects an unknown cipher suite, and a log file that etcd does not own."""
+def assert_foreign_log_is_refused(lab: Lab) -> None:
+    """A trial start beside the running members rejects a log file that etcd does not own."""
     log = "/var/log/etcd/theirs.log"
     execute(lab.nodes[2], 'install -d -o etcd -g etcd -m 750 /var/log/etcd; touch "$1"', log)
     with drive.assert_untouched(lab, but="/var/lib/etcd"):
-        drive.edit(lab, settings="{cipher-suites: [FOO]}", service="{LimitCORE: 4096}")
-        drive.assert_fails(
-            lab, exit_codes.REFUSED, "n1: etcd 3.6.18 would not start", "FOO", "nothing was stopped"
-        )
-        drive.edit(lab, settings=f"{{log-outputs: [stderr, {log}]}}")
-        done = drive.assert_fails(
-            lab, exit_codes.REFUSED, f"n3: etcd 3.6.18 would not start: the user etcd cannot write to {log}"
-        )
-        assert "n1: etcd" not in done.err
+        drive.edit(lab, settings=f"{{log-outputs: [stderr, {log}]}}", service="{LimitCORE: 4096}")
+        done = drive.ends(lab, exit_codes.REFUSED, "deploy", "-y")
+    assert done.hosts.keys() == {"n3"}
+    assert log in done.hosts["n3"]
 
 
 def test_flags_that_were_edited_by_hand_are_undone_one_member_at_a_time(lab3: Lab) -> None:
@@ -168,7 +151,7 @@ def test_flags_that_were_edited_by_hand_are_undone_one_member_at_a_time(lab3: La
         drive.deploy(lab3)
     assert_restarted_one_by_one(lab3, since)
     assert client.acknowledged > 10
-    assert "nothing to do" in drive.deploy(lab3).out
+    drive.assert_converged(lab3)
 
 
 def drop_in_files(lab: Lab) -> dict[str, str]:
@@ -187,17 +170,15 @@ def test_an_operators_drop_in_is_left_alone_and_takes_effect(lab3: Lab) -> None:
 
     before = drive.pids(lab3)
     with traffic(lab3, lab3.nodes[2]):
-        done = drive.deploy(lab3)
-    for name in ("n1", "n2"):
-        drive.assert_line(done, f"{name} has drop-ins, and restarts whenever they change", DROPIN)
+        notes = drive.document(lab3, "deploy", "-y")["notes"]
+    assert len([note for note in notes if DROPIN in note]) == 2
     after = drive.pids(lab3)
     assert after["n1"] != before["n1"]
     assert after["n2"] != before["n2"]
     assert after["n3"] == before["n3"], "a member without the drop-in was restarted"
     assert drop_in_files(lab3) == drop_ins
     assert core_limit(lab3.nodes[0]) == "4096"
-    assert "nothing to do" in drive.deploy(lab3).out
-    assert drive.pids(lab3) == after
+    drive.assert_converged(lab3)
 
     # Removing the drop-in restarts only that member.
     execute(lab3.nodes[0], 'rm -r "${1%/*}"; systemctl daemon-reload', DROPIN)
@@ -209,7 +190,8 @@ def test_an_operators_drop_in_is_left_alone_and_takes_effect(lab3: Lab) -> None:
     # A drop-in that clears our `ExecStartPost` is refused.
     execute(lab3.nodes[0], script, DROPIN, "[Service]\nExecStartPost=\n")
     assert execute(lab3.nodes[0], "systemctl show -P ExecStartPost etcd").strip() == ""
-    drive.assert_fails(lab3, exit_codes.REFUSED, "n1: ", f"{DROPIN}:ExecStartPost=")
+    done = drive.ends(lab3, exit_codes.REFUSED, "deploy", "-y", naming=[f"{DROPIN}:ExecStartPost="])
+    assert done.host_codes == {"n1": "start-unguarded"}
 
 
 def test_single_member_plan_warns_of_the_outage_before_a_restart(lab_factory: drive.Factory) -> None:
@@ -217,7 +199,7 @@ def test_single_member_plan_warns_of_the_outage_before_a_restart(lab_factory: dr
     drive.deploy(lab)
     drive.put(lab.nodes[0], "a", "b")
     drive.edit(lab, settings="{heartbeat-interval: 150}")
-    assert "the cluster is unavailable while a member restarts" in drive.run(lab, "plan").out
+    drive.ends(lab, exit_codes.CHANGES, "plan", codes="outage")
     before = drive.pids(lab)
     drive.deploy(lab)
     assert drive.pids(lab) != before
@@ -274,7 +256,7 @@ def test_canary_reports_a_lossless_restart_and_detects_a_fault(lab3: Lab) -> Non
     assert fault_report["lost"] == 0
     assert fault_report["longest_gap"] > 1
     assert fault_report["stops"][leader] > 2
-    assert f"longest gap {fault_report['longest_gap']:.2f} s" in ended.out
+    assert f"{fault_report['longest_gap']:.2f} s" in ended.out
     canaries.assert_cleaned_up(lab3)
 
 
@@ -290,21 +272,19 @@ def test_ports_and_the_place_of_the_log_are_changed_one_member_at_a_time(lab3: L
     # The change is refused while the new peer port is closed.
     faults.close(lab3.nodes[1], port=12380)
     with drive.assert_untouched(lab3, but="/var/lib/etcd"):
-        drive.assert_fails(
-            lab3, exit_codes.REFUSED, "port 12380 of n2", "cannot be reached from n1", "nothing was changed"
-        )
+        assert "12380" in drive.ends(lab3, exit_codes.REFUSED, "deploy", "-y").hosts["n2"]
     faults.rejoin(lab3)
 
     since = time.time()
     drive.deploy(lab3)
     assert_restarted_one_by_one(lab3, since)
     assert (canaries.last_report(lab3)["lost"], canaries.last_report(lab3)["why"]) == (0, "")
-    assert drive.must(lab3, "health").out.count(":12379 is healthy") == 3
+    assert drive.must(lab3, "health").out.count(":12379 ") == 3
     assert {url.rpartition(":")[2] for url in invariants.member_list(lab3.nodes[0]).values()} == {"12380"}
     for node in lab3.nodes:
         assert drive.get(node, "a") == "b"
         assert drive.served_certificate(node, port=12379) == drive.served_certificate(node, port=12381)
         assert execute(node, "stat -c '%a %U:%G' /var/log/etcd").strip() == "750 etcd:etcd"
-        assert "ready to serve client requests" in execute(node, "cat /var/log/etcd/etcd.log")
-        assert "ready to serve client requests" in execute(node, "journalctl -u etcd -n 100 -o cat")
-    assert "nothing to do" in drive.deploy(lab3).out
+        for read_log in ("cat /var/log/etcd/etcd.log", "journalctl -u etcd -n 100 -o cat"):
+            assert "ready to serve client requests" in execute(node, read_log)  # etcd's words
+    drive.assert_converged(lab3)

@@ -38,8 +38,7 @@ def test_task_succeeds_although_every_member_misses_one_answer(lab3, task):
     saved_cluster.restore(lab3)
     for node in lab3.nodes:
         miss_one_answer(node)
-    done = drive.run(lab3, task)
-    assert done.code == 0, done
+    drive.must(lab3, task)
 
 
 @pytest.mark.preinstalled
@@ -50,7 +49,7 @@ def test_deploy_does_not_restart_a_member_that_its_plan_left_alone(lab3):
     pid = drive.pids(lab3)["n2"]
     runs = runs_so_far(lab3)
 
-    process = drive.start(lab3, "deploy", "-y")
+    process = drive.start(lab3, "deploy", "-y", "-o", "json")
     drive.await_event(lab3, process, "stage", runs=runs)
     dropin = "/etc/systemd/system/etcd.service.d"
     # n2 gets a drop-in after the plan was confirmed. That needs a restart, which the plan does not have.
@@ -58,7 +57,7 @@ def test_deploy_does_not_restart_a_member_that_its_plan_left_alone(lab3):
     done = drive.finish(process)
     assert done.code == exit_codes.FAILED, done
     assert drive.pids(lab3)["n2"] == pid, done
-    assert "n2: restart etcd" in done.err
+    assert done.host_codes == {"n2": "not-in-plan"}, done
     drive.deploy(lab3)
     assert drive.pids(lab3)["n2"] != pid
 
@@ -67,7 +66,7 @@ def test_adopt_waits_for_an_adopted_member_that_falls_silent_during_the_run(lab3
     installer = INSTALLERS["kubespray"]
     with installed_cluster(lab3, installer, tmp_path):
         adopting.write_inventory(lab3)
-        step = f"move the old {installer.unit} aside, and restart etcd from our unit"
+        step = f"move the old {installer.unit} aside, and restart etcd from our unit"  # a step's title
         # Kill the run after this step, when the first member has been taken over.
         kill_point = ("all", step, "after")
         assert drive.run(lab3, *kill_point, "adopt", "-y", program=PROGRAM_KILLED_AT).code == KILLED
@@ -80,7 +79,7 @@ def test_adopt_waits_for_an_adopted_member_that_falls_silent_during_the_run(lab3
         # The adopted member freezes during the next run.
         runs = runs_so_far(lab3)
         process = drive.start(lab3, "adopt", "-y")
-        drive.await_event(lab3, process, "stage", "Store the backup", runs=runs)
+        drive.await_event(lab3, process, "stage", "Store the backup", runs=runs)  # a step's title
         with faults.frozen(adopted, "etcd.service"):
             # The task observes twice before the next member's turn, and each time waits up to SETTLE seconds.
             time.sleep(2.5 * SETTLE)
