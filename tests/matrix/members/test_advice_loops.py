@@ -52,9 +52,12 @@ def test_advice_fixes_a_blocked_link_between_two_followers(lab: Lab, release: Re
 
     # `tolerates` is the number of members that may fail. Without the leader, the two followers could not form a quorum.
     assert drive.document(lab, "status")["tolerates"] == 0
-    may_restart = drive.run(lab, "may", "--act", "restart", "--node", leader, "-o", "json")
-    assert may_restart.code == exit_codes.REFUSED
-    assert "has no link to" in may_restart.json()["refusals"][0]
+    answer = drive.ends(lab, exit_codes.REFUSED, "may", "--act", "restart", "--node", leader).json()
+    assert answer["refusal_codes"] == ["too-few-voters"]
+    assert {name for member in answer["members"] for name in member["no_link_to"]} == {
+        first.name,
+        second.name,
+    }
 
     commands = follow_advice.follow(lab)
     # One rule on each follower.
@@ -66,9 +69,7 @@ def test_advice_recovers_from_a_lost_certificate_store(lab: Lab, release: Releas
     release(NEWEST)
     shutil.rmtree(lab.inventory.parent / "certs")
     for task in ("certs.init", "deploy", "add-node", "rotate-certs"):
-        done = drive.run(lab, task, "-y")
-        assert done.code == exit_codes.REFUSED, done
-        drive.assert_line(done, "Only if there is no copy, run `certs.restore --from-hosts`")
+        assert "certs.restore --from-hosts" in drive.ends(lab, exit_codes.REFUSED, task, "-y").commands
 
     assert follow_advice.follow(lab) == [
         "certs.restore --from-hosts",
@@ -83,18 +84,17 @@ def test_advice_recovers_from_a_lost_certificate_store(lab: Lab, release: Releas
 def test_advice_replaces_a_lost_host_with_the_new_node(lab: Lab, release: Release) -> None:
     release(NEWEST)
     faults.power_off(lab.node("n3"))
-    advice = "`replace-node --name n3 --with n4`"
+    advice = "replace-node --name n3 --with n4"
 
     # The inventory has both the lost node and the new one.
     drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
-    for task in ("plan", "deploy", "add-node"):
-        done = drive.run(lab, task, *(() if task == "plan" else ("-y",)))
-        drive.assert_line(done, "→ ", advice)
+    for words in (["plan"], ["deploy", "-y"], ["add-node", "-y"]):
+        assert advice in drive.run(lab, *words).commands
 
     # The inventory has the new node, but no longer the lost one.
     drive.list_only_nodes(lab, "n1", "n2", "n4")
     assert advice in drive.document(lab, "status")["advice"][0]
-    drive.must(lab, *advice.strip("`").split(), "-y", "--confirm", lab.name)
+    drive.must(lab, *advice.split(), "-y", "--confirm", lab.name)
     assert drive.document(lab, "status")["advice_codes"] == ["keys-still-work"]  # those on n3
     assert_data_kept(lab.node("n1"), lab.node("n2"), lab.node("n4"))
 
@@ -109,9 +109,8 @@ def test_advice_resolves_a_full_database_with_a_lost_host(lab: Lab, release: Rel
     faults.power_off(gone)
     full_database.overfill(client, prefix="again", megabytes=1)
 
-    refused = drive.run(lab, "alarms.resolve", "-y")
-    assert refused.code == exit_codes.REFUSED
-    drive.assert_line(refused, "→ ", f"`remove-node --name {gone.name}`); then run `alarms.resolve`")
+    refused = drive.ends(lab, exit_codes.REFUSED, "alarms.resolve", "-y")
+    assert {f"remove-node --name {gone.name}", "alarms.resolve"} <= set(refused.commands)
 
     consent = ("-y", "--confirm", lab.name)
     drive.must(lab, "remove-node", "--name", gone.name, *consent)

@@ -94,10 +94,7 @@ def test_hostile_member_name_reaches_no_unit_and_can_be_removed(lab_factory: Lab
     # A hostile address stops the task until that member is removed.
     execute(staying[0], ADD_HOSTILE_URL)
     (ghost,) = (row for row in drive.document(lab, "members")["members"] if row["role"] == "ghost")
-    done = drive.run(lab, "replace-node", "--name", "n4", "-y", "--confirm", lab.name)
-    assert done.code == exit_codes.REFUSED, done
-    drive.assert_line(
-        done, "has an unusable peer URL", f"`remove-node --name {ghost['id']}` before you add n4"
-    )
+    done = drive.ends(lab, exit_codes.REFUSED, "replace-node", "--name", "n4", "-y", "--confirm", lab.name)
+    assert f"remove-node --name {ghost['id']}" in done.commands
     drive.must(lab, "remove-node", "-y", "--name", ghost["id"])
     drive.assert_converged(lab)

@@ -43,7 +43,7 @@ def test_a_learner_with_a_full_disk_ends_the_wait_and_joins_once_there_is_room(l
         execute(fourth, TAKE_ROOM_OF_BLOCKED_SNAPSHOTS)
     done = drive.finish(adding)
     assert done.code == exit_codes.FAILED, done
-    drive.assert_line(done, f"the disk {DATA} on n4 is full")
+    assert f"`sudo du -axh -d 2 {DATA} " in done.err, done  # the advice for a full disk
 
     faults.free(fourth, DATA)
     drive.must(lab, "start", "-y")
@@ -65,9 +65,7 @@ def test_a_host_without_room_for_the_database_is_not_added(lab_factory, tmp_path
     faults.fill(fourth, disk, leave_kb=280 << 10)  # leaves 280 MiB
 
     for words in ("add-node", "replace-node --name n3 --with n4"):
-        done = drive.run(lab, *words.split(), "-y")
-        assert done.code == exit_codes.REFUSED, done
-        drive.assert_line(done, "n4:", f"free on {disk}, but a new member needs")
+        assert disk in drive.ends(lab, exit_codes.REFUSED, *words.split(), "-y").hosts["n4"]
     assert execute(first, "etcdctl.sh member list").count("started") == 3
 
     faults.free(fourth, disk)

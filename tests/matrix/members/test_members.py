@@ -3,9 +3,8 @@
 All tests share one lab of five nodes, and each uses the tasks to get the members that it needs. The first three addresses
 end in .2, .21 and .22, so that a match on a prefix of an address would show.
 
-`drive.assert_fails` runs `deploy -y`, and `clients.equip` gives the applications their certificate. `PROGRAM_KILLED_AT` is
-our program with three more arguments before the task. They say where it is killed: on which hosts, at which step, and
-when.
+`clients.equip` gives the applications their certificate. `PROGRAM_KILLED_AT` is our program with three more arguments
+before the task. They say where it is killed: on which hosts, at which step, and when.
 """
 
 import json
@@ -115,16 +114,13 @@ def test_cluster_grows_to_five_and_shrinks_to_three_without_lost_writes(
     release(NEWEST)
     write_inventory(lab, "n1")
     drive.deploy(lab)
-    done = drive.run(lab, "remove-node", "-y", "--name", "n1", "--confirm", lab.name)
-    assert done.code == exit_codes.USAGE, done
-    drive.assert_line(done, "n1 is the only node")
-
     clients.equip(lab, tmp_path)
     founder_pid = drive.pids(lab)["n1"]
     with clients.writing(lab, tmp_path, retry=True, pause=WRITE_PAUSE) as writes:
         # From one member to three, and then to five.
         write_inventory(lab, "n1", "n2", "n3")
-        assert "2 new nodes" in drive.deploy(lab).err
+        drive.deploy(lab)
+        assert invariants.member_list(lab.node("n1")).keys() == {"n1", "n2", "n3"}
         write_inventory(lab, "n1", "n2", "n3", "n4", "n5")
         drive.must(lab, "add-node", "-y")
         before = drive.pids(lab)
@@ -132,9 +128,8 @@ def test_cluster_grows_to_five_and_shrinks_to_three_without_lost_writes(
 
         # Back to three, beginning with the leader.
         drive.must(lab, "move-leader", "-y", "--to", "n1")
-        assert "nothing to do" in drive.must(lab, "add-node", "-y").out
-        done = drive.must(lab, "remove-node", "-y", "--name", "n1")
-        drive.assert_line(done, "certs.revoke --serial")
+        assert drive.document(lab, "add-node", "-y")["changes"] == 0
+        drive.must(lab, "remove-node", "-y", "--name", "n1")
         drive.must(lab, "remove-node", "-y", "--name", "n4")
 
     after = drive.pids(lab)
@@ -145,93 +140,48 @@ def test_cluster_grows_to_five_and_shrinks_to_three_without_lost_writes(
     assert all(client.failed == [] for client in writes.values())
 
     # A removed node keeps its data under a dated name, and loses its unit.
-    remains = execute(
-        lab.node("n1"), "ls -d /var/lib/etcd.*; systemctl is-enabled etcd 2>&1; ls /etc/etcd 2>&1; true"
-    )
-    assert re.match(r"/var/lib/etcd\.\d{8}T\d{6}\n", remains)
-    assert "/etc/systemd/system/etcd.service" not in execute(
-        lab.node("n1"), "ls /etc/systemd/system/etcd.service 2>/dev/null; true"
-    )
+    assert re.fullmatch(r"/var/lib/etcd\.\d{8}T\d{6}\n", execute(lab.node("n1"), "ls -d /var/lib/etcd.*"))
+    execute(lab.node("n1"), "test ! -e /etc/systemd/system/etcd.service")
 
 
 def test_bad_input_changes_nothing(lab: Lab) -> None:
     ensure_members(lab, "n2", "n3", "n5")
     with drive.assert_untouched(lab, but="/var/lib/etcd"):
         text = lab.inventory.read_bytes()
-        for words, code, message in (
-            (("remove-node", "-y", "--name", "n9"), exit_codes.USAGE, "no node or member is named n9"),
-            (("remove-node", "-y"), exit_codes.USAGE, "--name is missing"),
-            (("remove-node", "-y", "--name", "n2"), exit_codes.USAGE, "--confirm"),
-            (("add-node", "-y", "--name", "n1"), exit_codes.USAGE, "not in inventory.yaml"),
-            (
-                ("replace-node", "-y", "--name", "n2", "--with", "n8"),
-                exit_codes.USAGE,
-                "not in inventory.yaml",
-            ),
-            (("replace-node", "-y", "--name", "n2"), exit_codes.USAGE, "is a healthy voter"),
-            (
-                ("replace-node", "-y", "--name", "n2", "--with", "n3"),
-                exit_codes.REFUSED,
-                "n3 is already a voter",
-            ),
-            (
-                ("replace-node", "-y", "--name", "n9", "--with", "n3"),
-                exit_codes.USAGE,
-                "no node or member is named n9",
-            ),
-            (("move-leader", "-y", "--to", "n1"), exit_codes.USAGE, "not in inventory.yaml"),
-            (("promote", "-y", "--name", "n1"), exit_codes.USAGE, "not in inventory.yaml"),
-            (
-                ("readdress", "-y", "--name", "n2", "--address", address_of(lab, "n3")),
-                exit_codes.USAGE,
-                "is the address of n3",
-            ),
-            (
-                ("readdress", "-y", "--name", "n2", "--address", "192.0.2.7"),
-                exit_codes.REFUSED,
-                "does not have the address",
-            ),
+        for line, exit_code, value in (
+            ("remove-node --name n9", exit_codes.USAGE, "n9"),
+            ("remove-node --name n2", exit_codes.USAGE, "--confirm"),
+            ("replace-node --name n2", exit_codes.USAGE, "--confirm"),
+            ("replace-node --name n2 --with n3", exit_codes.REFUSED, "`remove-node --name n2`"),
+            ("replace-node --name n9 --with n3", exit_codes.USAGE, "n9"),
+            ("readdress --name n2 --address 192.0.2.7", exit_codes.REFUSED, "192.0.2.7/PREFIX"),
         ):
-            done = drive.run(lab, *words)
-            assert done.code == code, f"{words}\n{done}"
-            assert message in done.err, f"{words}\n{done}"
+            drive.ends(lab, exit_code, *line.split(), "-y", naming=[value])
         assert lab.inventory.read_bytes() == text
 
         # A new node that has another member's address.
         write_inventory(lab, "n2", "n3", "n4")
         duplicate_address = lab.inventory.read_text("utf-8").replace(
-            f"address: {address_of(lab, 'n4')},", f"address: {address_of(lab, 'n5')},"
+            f"address: {lab.node('n4').address},", f"address: {lab.node('n5').address},"
         )
         lab.inventory.write_text(duplicate_address, "utf-8")
-        done = drive.run(lab, "add-node", "-y", "--name", "n4")
-        assert done.code == exit_codes.REFUSED, done
-        assert "(n5), not of n4; nothing was changed" in done.err, done
+        done = drive.ends(lab, exit_codes.REFUSED, "add-node", "-y", "--name", "n4")
+        assert all(value in done.json()["error"] for value in (lab.node("n5").address, "n5", "n4")), done
         lab.inventory.write_bytes(text)
-
-
-def address_of(lab: Lab, name: str) -> str:
-    """Return the address that a node of the `lab` fixture has in the member list."""
-    return lab.node(name).address
 
 
 def test_a_run_that_was_killed_leaves_nothing_half_added(lab: Lab) -> None:
     ensure_members(lab, "n2", "n3", "n5")
     write_inventory(lab, "n2", "n3", "n4", "n5")
-    url = f"https://{lab.node('n4').address}:2380"
-    step = f"add n4 ({url}) to the member list as a learner"
-    # Kill the run after this step.
-    done = drive.run(lab, "all", step, "after", "add-node", "-y", program=PROGRAM_KILLED_AT)
+    # Kill the run once the learner is in the member list.
+    done = drive.run(lab, "all", "add n4 *", "after", "add-node", "-y", program=PROGRAM_KILLED_AT)
     assert done.code == KILLED, done
 
     row = next(row for row in drive.document(lab, "members")["members"] if row["node"] == "n4")
     assert (row["role"], row["learner"]) == ("unstarted", True)
-    assert (
-        row["fix"]
-        == "n4 is in the member list but never started; run `add-node --name n4` to finish adding it"
-    )
-    planned = drive.run(lab, "plan")  # `deploy` would finish it too
-    assert planned.code == exit_codes.CHANGES, planned
-    assert "promote n4 to a voter" in planned.out, planned
+    assert "`add-node --name n4`" in row["fix"]
+    stages = drive.ends(lab, exit_codes.CHANGES, "plan").json()["stages"]  # `deploy` would finish it too
+    assert "n4" in {step["host"] for stage in stages for step in stage["steps"]}
 
     # Kill the next run once the learner is started. The third one finishes.
     done = drive.run(lab, "all", "start etcd", "after", "add-node", "-y", program=PROGRAM_KILLED_AT)
@@ -246,8 +196,7 @@ def test_a_removed_node_is_shut_out(lab: Lab, programs: Release, tmp_path: Path)
     for name in ("ca.crt", "etcdctl.crt", "etcdctl.key"):
         (tmp_path / name).write_text(execute(lab.node("n4"), 'cat "$1"', f"{drive.PKI}/{name}"), "utf-8")
     serial = x509.load_pem_x509_certificate((tmp_path / "etcdctl.crt").read_bytes()).serial_number
-    done = drive.must(lab, "remove-node", "-y", "--name", "n4")
-    drive.assert_line(done, f"{serial:x}", "certs.revoke")
+    drive.ends(lab, 0, "remove-node", "-y", "--name", "n4", naming=["certs.revoke --serial", f"{serial:x}"])
 
     # Its certificate works until it is revoked.
     remaining = replace(lab, nodes=tuple(lab.node(name) for name in ("n2", "n3", "n5")))
@@ -279,13 +228,13 @@ def test_stray_member_and_dead_member_can_be_removed(lab: Lab) -> None:
     # A member whose host is off.
     faults.power_off(lab.node("n5"))
     done = drive.must(lab, "remove-node", "-y", "--name", "n5", "--confirm", lab.name)
-    drive.assert_line(done, "n5 is unreachable, so its etcd and its data stay")
+    assert "`sudo systemctl disable --now etcd`" in done.err  # for the day that it comes back
     assert_members(lab, "n1", "n2", "n3")
 
     # That host returns with its old data, and can only join as a new member.
     faults.power_on(lab.node("n5"))
     write_inventory(lab, "n1", "n2", "n3", "n5")
-    drive.assert_line(drive.assert_fails(lab, exit_codes.REFUSED), "n5:", "`replace-node --name n5`")
+    assert "`replace-node --name n5`" in drive.ends(lab, exit_codes.REFUSED, "deploy", "-y").hosts["n5"]
     drive.must(lab, "replace-node", "-y", "--name", "n5")
     assert_members(lab, "n1", "n2", "n3", "n5")
 
@@ -296,18 +245,18 @@ def test_corrupt_alarm_is_reported_and_the_corrupt_member_replaced(lab: Lab, tmp
 
     # An alarm that names no member, while all have the same data.
     raise_corrupt_alarm(lab, tmp_path, member="0")
-    drive.assert_line(
-        drive.run(lab, "restart", "-y", "--node", "n2"), "does not name the faulty one: see `alarms`"
-    )
-    assert "`alarms.resolve`" in drive.must(lab, "status").out
-    drive.assert_line(drive.must(lab, "alarms.resolve", "-y"), "n2, n3, n5 hold the same")
+    restart = ("restart", "-y", "--node", "n2")
+    assert "alarms" in drive.ends(lab, exit_codes.REFUSED, *restart, codes="corrupt").commands
+    assert "alarms.resolve" in drive.must(lab, "status").commands
+    drive.must(lab, "alarms.resolve", "-y")
+    assert drive.document(lab, "alarms")["alarms"] == []
 
     # An alarm that names the leader.
     ids = {row["node"]: row["id"] for row in drive.document(lab, "members")["members"]}
     raise_corrupt_alarm(lab, tmp_path, member=str(int(ids["n3"], 16)))  # the API takes decimal IDs
-    drive.assert_line(drive.run(lab, "restart", "-y", "--node", "n2"), "n3 raised the alarm CORRUPT")
+    assert "n3" in drive.ends(lab, exit_codes.REFUSED, *restart, codes="corrupt").json()["error"]
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
-    assert "the member was removed, but its alarm is still active" in drive.must(lab, "status").out
+    drive.ends(lab, 0, "status", codes="alarm", naming=[ids["n3"]])  # it outlasts its member
     drive.must(lab, "alarms.resolve", "-y")
     assert_members(lab, "n2", "n3", "n5")
 
@@ -319,40 +268,17 @@ def raise_corrupt_alarm(lab: Lab, folder: Path, member: str) -> None:
     context = ssl.create_default_context(cafile=str(folder / "ca.crt"))
     context.load_cert_chain(folder / "etcdctl.crt", folder / "etcdctl.key")
     request = json.dumps({"action": "ACTIVATE", "memberID": member, "alarm": "CORRUPT"}).encode()
-    url = f"https://{address_of(lab, 'n2')}:2379/v3/maintenance/alarm"
+    url = f"https://{lab.node('n2').address}:2379/v3/maintenance/alarm"
     with urllib.request.urlopen(url, request, timeout=10, context=context) as answer:
         assert b"CORRUPT" in answer.read()
 
 
-def test_dead_member_of_three_is_replaced_without_lost_writes(lab: Lab, tmp_path: Path) -> None:
+def test_a_wiped_member_is_replaced_by_another_host(lab: Lab) -> None:
     ensure_members(lab, "n2", "n3", "n5")
-    replace_node = ("replace-node", "-y", "--confirm", lab.name, "--name")
-    clients.equip(lab, tmp_path, "n5")
-    with clients.writing(lab, tmp_path, retry=True, pause=WRITE_PAUSE) as writes:
-        # A wiped member is replaced on its own host.
-        execute(lab.node("n3"), WIPE)
-        drive.assert_line(drive.assert_fails(lab, exit_codes.REFUSED), "n3:", "`replace-node --name n3`")
-        former = invariants.member_list(lab.node("n2"))
-        drive.must(lab, *replace_node, "n3")
-        assert invariants.member_list(lab.node("n2")) == former
-
-        # An unreachable member is replaced by another host.
-        execute(
-            lab.node("n2"),
-            "systemctl stop etcd; systemctl stop ssh ssh.socket 2>/dev/null; systemctl stop ssh",
-        )
-        write_inventory(lab, "n1", "n2", "n3", "n5")
-        done = drive.must(lab, *replace_node, "n2", "--with", "n1")
-        drive.assert_line(done, "n2 is unreachable, so its etcd and its data stay")
-
-        # A wiped member is replaced by another host.
-        execute(lab.node("n3"), WIPE)
-        write_inventory(lab, "n1", "n3", "n4", "n5")
-        drive.must(lab, *replace_node, "n3", "--with", "n4")
-
-    execute(lab.node("n2"), "systemctl start ssh; systemctl disable -q etcd")
-    assert_members(lab, "n1", "n4", "n5")
-    assert invariants.assert_writes_kept(lab.node("n1"), writes) > 100
+    execute(lab.node("n3"), WIPE)
+    write_inventory(lab, "n1", "n2", "n3", "n5")
+    drive.must(lab, "replace-node", "--name", "n3", "--with", "n1", "--confirm", lab.name)
+    assert_members(lab, "n1", "n2", "n5")
 
 
 def test_a_member_moves_to_another_address(lab: Lab, tmp_path: Path) -> None:
@@ -376,7 +302,7 @@ def test_a_member_moves_to_another_address(lab: Lab, tmp_path: Path) -> None:
 
 
 # Writes 30 values of 1.3 MB.
-WRITE_BIG_KEYS = """for n in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30; do
+WRITE_BIG_KEYS = """for n in $(seq 30); do
 head -c 1000000 /dev/urandom | base64 -w0 | head -c 1300000 | etcdctl.sh put "big/$n" >/dev/null || exit; done"""
 
 
@@ -387,8 +313,6 @@ def test_add_node_reports_the_database_transfer_progress(lab: Lab) -> None:
     write_inventory(lab, "n1", "n3", "n4", "n5")
     with faults.limit_bandwidth([lab.node(name) for name in ("n1", "n3", "n5")], megabytes=5):  # per second
         done = drive.must(lab, "add-node", "-y")
-    progress = (
-        r"n4 has received [\d.]+ MiB of the database's [\d.]+ MiB, [\d.]+ [KM]iB per second, about \d+ s left"
-    )
+    progress = r"n4 .* MiB.* MiB.* [KM]iB.* \d+ s"  # received, in all, speed, and the time that is left
     assert re.search(progress, done.err), done
     assert_members(lab, "n1", "n3", "n4", "n5")

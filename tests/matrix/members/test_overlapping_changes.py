@@ -57,8 +57,7 @@ def test_a_replacement_is_still_advised_after_promote(lab, release):
     # The previous test has swapped n3 for n4, unless this test runs alone.
     old, new = ("n4", "n3") if "n4" in invariants.member_list(lab.node("n2")) else ("n3", "n4")
     command = interrupt_replacement(lab, old, new)
-    promoted = drive.must(lab, "promote", "-y", "--confirm", lab.name)
-    drive.assert_line(promoted, "unfinished: ", command)
+    assert command in drive.must(lab, "promote", "-y", "--confirm", lab.name).commands
     drive.must(lab, "replace-node", "--name", "n1", "-y", "--confirm", lab.name)
     assert follow_advice.follow(lab) == [command]
     assert_members(lab, "n1", "n2", new)

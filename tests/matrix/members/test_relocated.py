@@ -49,10 +49,9 @@ def write_inventory(lab: Lab, nodes: Mapping[str, str]) -> None:
 
 def advised_command(lab: Lab, task: str) -> tuple[str, ...]:
     """Run a task that is refused, and return the first command that it names, with `-y`."""
-    done = drive.assert_fails(lab, exit_codes.REFUSED, task=task)
-    match = re.search(r"`([^`]+)`", done.err)
-    assert match, done
-    return (*match[1].split(), "-y")
+    done = drive.run(lab, task, "-y")
+    assert done.code == exit_codes.REFUSED, done
+    return (*done.commands[0].split(), "-y")
 
 
 def run_advised(lab: Lab, *command: str) -> None:

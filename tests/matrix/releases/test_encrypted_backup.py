@@ -29,9 +29,7 @@ def test_an_upgrade_leaves_only_an_encrypted_backup_which_outlasts_pruning(lab_f
     drive.edit(lab, backup=f"{{to: [share/etcd], keep: {keep}, {encryption}}}")
     drive.put(node, "password", secrets.STORED_VALUE)
 
-    refused = drive.run(lab, "upgrade", "--to", NEW, *confirm)
-    assert refused.code == exit_codes.REFUSED, refused
-    assert "--allow no-backup" in refused.err
+    drive.ends(lab, exit_codes.REFUSED, "upgrade", "--to", NEW, *confirm, naming=["--allow no-backup"])
     assert invariants.running_releases(lab) == {node.name: OLD}
 
     share.mkdir()

@@ -7,6 +7,7 @@ with three more arguments before the task. They say where it is killed: on which
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
+from tests import exit_codes
 from tests.cluster import drive, follow_advice, invariants
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 
@@ -31,12 +32,12 @@ def test_advice_brings_a_lost_member_back_during_an_upgrade_and_a_downgrade(lab_
 
     # n2 loses its disk during a downgrade, and can return only after that.
     down = ("downgrade", "--to", "3.5", "-y")
-    # Kill the run after this step.
-    killed = drive.run(lab, "all", "enable the downgrade to 3.5", "after", *down, program=PROGRAM_KILLED_AT)
+    # Kill the run once it has enabled the downgrade.
+    killed = drive.run(lab, "all", "enable * 3.5", "after", *down, program=PROGRAM_KILLED_AT)
     assert killed.code == KILLED, killed
     execute(lab.node("n2"), WIPE)
-    refused = drive.run(lab, "replace-node", "--name", "n2", "-y")
-    drive.assert_line(refused, "cannot join while a downgrade", "Run `remove-node --name n2`")
+    refused = drive.ends(lab, exit_codes.REFUSED, "replace-node", "--name", "n2", "-y")
+    assert {"remove-node --name n2", "downgrade --to 3.5"} <= set(refused.commands)
     drive.must(lab, "remove-node", "--name", "n2", "--confirm", lab.name)
     drive.must(lab, *down, "--confirm", lab.name)
     drive.list_only_nodes(lab, "n1", "n2", "n3")  # `remove-node` has deleted n2 from the inventory

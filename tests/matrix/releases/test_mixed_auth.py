@@ -7,7 +7,6 @@ from contextlib import closing
 
 import pytest
 
-from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import attached, declared_clients, drive, invariants
 
@@ -63,12 +62,11 @@ def test_the_old_member_keeps_running_and_gets_the_new_password(lab, in_inventor
     assert accepting_members(lab, password="") == []
     assert attached.processes(lab) == before
 
-    execute(lab.node("n3"), "systemctl stop etcd")
-    refused = drive.run(lab, "rotate-certs", "--passwords", "-y")
-    assert refused.code == exit_codes.REFUSED, refused
-    assert "n3 may still run etcd 3.4" in refused.err
+    drive.stop_members(lab.node("n3"))
+    error = drive.ends(lab, exit_codes.REFUSED, "rotate-certs", "--passwords", "-y").json()["error"]
+    assert all(value in error for value in ("n3", "3.4")), error
     unanswered = drive.run(lab, "etcdctl", "-c", "get k --command-timeout=1s", "--node", "n3")
-    assert "etcd is not running on n3, and etcdctl may wait for it; try --node n1 or n2" in unanswered.err
+    assert "--node n1" in unanswered.err
 
 
 def test_etcdctl_sets_a_password_only_through_the_old_member(lab):

@@ -37,16 +37,8 @@ def test_upgrade_from_3_4_to_3_7_and_downgrade_to_3_5_lose_no_write(
         node.handle().update(cpu_shares=CPU_SHARE)
     drive.edit(lab, settings=SETTINGS)
     drive.deploy(lab)
-    assert_refused(lab, exit_codes.USAGE, "etcd 3.9 is not known", "upgrade", "--to", "3.9.0")
-    assert_refused(
-        lab,
-        exit_codes.USAGE,
-        "there is no such archive (etcd 3.6.99",
-        "upgrade",
-        "--to",
-        "3.6.99",
-        "--dry-run",
-    )
+    assert_refused(lab, exit_codes.USAGE, "upgrade", "--to", "3.9.0", naming="3.9")
+    assert_refused(lab, exit_codes.USAGE, "upgrade", "--to", "3.6.99", "--dry-run", naming="etcd-v3.6.99")
 
     folder = tmp_path / "clients"
     clients.equip(lab, folder)
@@ -73,12 +65,12 @@ def test_upgrade_from_3_4_to_3_7_and_downgrade_to_3_5_lose_no_write(
 
 def downgrade_to_3_5(lab: Lab, folder: Path, record_property: RecordProperty) -> None:
     """Downgrade one minor version at a time, and never to 3.4. After a kill, the same command continues."""
-    assert_refused(lab, exit_codes.REFUSED, "one minor version at a time", "downgrade", "--to", "3.5")
+    assert_refused(lab, exit_codes.REFUSED, "downgrade", "--to", "3.5", naming="`downgrade --to 3.6`")
     with clients.writing(lab, folder, retry=True, pause=WRITE_PAUSE) as writes:
         kill_after_step(lab, "restart etcd", "downgrade", "--to", "3.6")
         assert sorted(invariants.running_releases(lab).values()) == ["3.6.18", "3.7.5", "3.7.5"]
         drive.must(lab, "downgrade", "--to", "3.6.18", "-y")
-        kill_after_step(lab, "enable the downgrade to 3.5", "downgrade", "--to", "3.5")
+        kill_after_step(lab, "enable * 3.5", "downgrade", "--to", "3.5")
         drive.must(lab, "downgrade", "--to", "3.5", "-y")
     invariants.assert_nothing_lost(lab, writes)
     invariants.assert_same_everywhere(lab)
@@ -86,7 +78,9 @@ def downgrade_to_3_5(lab: Lab, folder: Path, record_property: RecordProperty) ->
     record_property(SUMMARY_LINE, f"downgrade: {clients.summary(writes)}")
     text = lab.inventory.read_text(encoding="utf-8")
     assert f"settings: {SETTINGS}" in text
-    assert_refused(lab, exit_codes.REFUSED, "from 3.5 to 3.4 is not supported", "downgrade", "--to", "3.4")
+    assert_refused(
+        lab, exit_codes.REFUSED, "downgrade", "--to", "3.4", naming="--next-cluster-version-compatible"
+    )
     drive.assert_converged(lab)
 
 
@@ -136,25 +130,22 @@ def test_failed_upgrade_is_rolled_back_and_can_be_finished(
     clients.equip(lab, folder)
     upgrade = ("upgrade", "--to", "3.6.18")
     with clients.writing(lab, folder, retry=True, pause=WRITE_PAUSE) as writes:
-        paused = drive.must(lab, *upgrade, "--pause", "-y")
-        assert "(paused: run the same command to continue)" in paused.out, paused
+        drive.must(lab, *upgrade, "--pause", "-y")
         assert sorted(invariants.running_releases(lab).values()) == ["3.5.16", "3.5.16", "3.5.37"]
 
         kill_after_step(lab, "restart etcd", *upgrade)
         assert sorted(invariants.running_releases(lab).values()) == ["3.5.16", "3.5.37", "3.5.37"]
-        drive.assert_fails(lab, exit_codes.REFUSED, "upgrade --to", task="deploy")
+        drive.ends(lab, exit_codes.REFUSED, "deploy", "-y", naming=["`upgrade --to"])
 
         # A release that does not start at all is found by the trial start, before any member is stopped.
         execute(lab.nodes[1], FAIL_AT_ONCE)
-        assert_refused(lab, exit_codes.REFUSED, "n2: etcd 3.6.18 would not start", *upgrade)
+        refused = assert_refused(lab, exit_codes.REFUSED, *upgrade, naming="3.6.18")
+        assert refused.hosts.keys() == {"n2"}
 
         # One that fails only on the real data is rolled back.
         execute(lab.nodes[1], f"{REPAIR}; {FAIL_ON_REAL_DATA}")
-        done = drive.run(lab, *upgrade, "-y")
-        assert done.code == exit_codes.FAILED, done
-        assert (
-            "n2 was rolled back to 3.5.37 and is healthy. It did not come back with etcd 3.6.18" in done.err
-        ), done
+        error = drive.ends(lab, exit_codes.FAILED, *upgrade, "-y").json()["error"]
+        assert all(value in error for value in ("n2", "3.5.37", "3.6.18")), error
         assert invariants.running_releases(lab)["n2"] == "3.5.37"
         assert 'version: "3.5.37"' in lab.inventory.read_text(encoding="utf-8")
 
@@ -182,9 +173,7 @@ def test_failed_member_is_replaced_in_upgrade_rolled_back_in_downgrade(
         drive.must(lab, *up, "--pause", "-y")
         # During the upgrade, a member that does not come back is replaced.
         node = break_next_restart(lab, "3.6.18", *up)
-        done = drive.run(lab, *up, "-y")
-        assert done.code == exit_codes.REFUSED, done
-        assert f"`replace-node --name {node.name}`" in done.err, done
+        assert f"replace-node --name {node.name}" in drive.ends(lab, exit_codes.REFUSED, *up, "-y").commands
         drive.must(lab, "replace-node", "--name", node.name, "-y")
         execute(node, REPAIR)
         drive.must(lab, *up, "-y")
@@ -192,14 +181,10 @@ def test_failed_member_is_replaced_in_upgrade_rolled_back_in_downgrade(
 
         # During the downgrade, it is rolled back.
         node = break_next_restart(lab, "3.5.37", *down)
-        done = drive.run(lab, "replace-node", "--name", node.name, "-y")
-        assert done.code == exit_codes.REFUSED, done
-        assert "etcd 3.6.18 cannot join while a downgrade to 3.5 is in progress" in done.err, done
-        done = drive.run(lab, *down, "-y")
-        assert done.code == exit_codes.FAILED, done
-        assert (
-            "was rolled back to 3.6.18 and is healthy. It did not come back with etcd 3.5.37" in done.err
-        ), done
+        refused = drive.ends(lab, exit_codes.REFUSED, "replace-node", "--name", node.name, "-y")
+        assert "downgrade --to 3.5" in refused.commands
+        drive.ends(lab, exit_codes.FAILED, *down, "-y")
+        assert invariants.running_releases(lab)[node.name] == "3.6.18"
         execute(node, REPAIR.replace("3.6.18", "3.5.37"))
         drive.must(lab, *down, "-y")
         assert set(invariants.running_releases(lab).values()) == {"3.5.37"}
@@ -226,10 +211,9 @@ def kill_after_step(lab: Lab, step: str, *words: str) -> None:
     assert done.code == KILLED, done
 
 
-def assert_refused(lab: Lab, code: int, message: str, *words: str) -> None:
-    """Assert that a task ends with this exit code and message, and changes nothing."""
+def assert_refused(lab: Lab, exit_code: int, *words: str, naming: str) -> drive.Done:
+    """Assert that a task ends with this exit code, names this value, and changes nothing."""
     before = lab.inventory.read_bytes(), drive.pids(lab)
-    done = drive.run(lab, *words, "-y")
-    assert done.code == code, done
-    assert message in done.err, done
+    done = drive.ends(lab, exit_code, *words, "-y", naming=[naming])
     assert (lab.inventory.read_bytes(), drive.pids(lab)) == before
+    return done

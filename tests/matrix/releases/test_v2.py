@@ -37,19 +37,17 @@ def test_upgrade_to_3_6_clears_the_v2_data(lab_factory, deleted):
     drive.deploy(lab)
 
     if not deleted:
-        kill_point = ("all", "save the keys of the v2 API*", "after")
-        assert (
-            drive.run(lab, *kill_point, *UPGRADE, "--confirm", lab.name, program=PROGRAM_KILLED_AT).code
-            == KILLED
-        )
-        assert "run `upgrade --to 3.6.18" in drive.run(lab, "status").out
+        kill_point = ("all", "save * v2 API*", "after")
+        killed = drive.run(lab, *kill_point, *UPGRADE, "--confirm", lab.name, program=PROGRAM_KILLED_AT)
+        assert killed.code == KILLED, killed
+        assert "`upgrade --to 3.6.18" in drive.run(lab, "status").out
 
     done = drive.must(lab, *UPGRADE, "--confirm", lab.name)
-    assert ("still have its data" if deleted else "an earlier run removed") in done.err
     if deleted:
         assert list(lab.state.glob("backups/*v2-keys*")) == []
     else:
         (saved,) = lab.state.glob("backups/*.v2-keys.json.age")
+        assert saved.name in done.err  # the second run says where the keys are
         entries = json.loads(pyrage.decrypt(saved.read_bytes(), [identity]))
         assert {entry["key"]: entry["value"] for entry in entries} == {
             "/app": None,  # a directory has no value

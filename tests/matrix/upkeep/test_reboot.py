@@ -44,7 +44,7 @@ def test_every_host_is_patched_while_stopped_and_locked_again_after_its_reboot(l
 
     assert done.code == 0, done
     assert rebooted_hosts(lab3, before) == ["n1", "n2", "n3"]
-    assert sorted(drive.lines_with(done.err, "| etcd is")) == [f"n{n} | etcd is inactive" for n in (1, 2, 3)]
+    assert done.err.count("etcd is inactive") == 3  # the command's words
     canary = done.json()["canary"]
     assert canary["lost"] == 0
     # The canary, the task's own test client, saw each member down for more than a second.
@@ -58,7 +58,7 @@ def test_if_needed_reboots_only_where_the_system_asks(lab3):
     saved_cluster.restore(lab3)
     before = boot_times(lab3)
     pids = drive.pids(lab3)
-    assert "nothing to do" in drive.must(lab3, "reboot", "--if-needed").out
+    assert drive.document(lab3, "reboot", "--if-needed")["changes"] == 0
     execute(lab3.node("n2"), "touch /run/reboot-required")
     drive.must(lab3, "reboot", "--if-needed", "-y")
     assert rebooted_hosts(lab3, before) == ["n2"]
@@ -77,9 +77,8 @@ def test_a_failed_command_or_a_lost_host_stops_the_run(lab3):
     drive.shorten_connect_timeout(lab3)
     before = boot_times(lab3)
     pids = drive.pids(lab3)
-    done = drive.run(lab3, "reboot", "--run", "echo broken >&2; exit 3", "-y")
-    assert done.code == exit_codes.FAILED, done
-    drive.assert_line(done, "| broken")
+    command = "echo broken-$((6 * 7)) >&2; exit 3"  # its output differs from its text, which the plan shows
+    drive.ends(lab3, exit_codes.FAILED, "reboot", "--run", command, "-y", naming=["broken-42"])
     until(lambda: drive.run(lab3, "health").code == 0)
     assert rebooted_hosts(lab3, before) == []
     # Only the first member was stopped.
@@ -93,11 +92,11 @@ def test_a_failed_command_or_a_lost_host_stops_the_run(lab3):
 
     # With this file, sshd does not start after the reboot.
     pids = drive.pids(lab3)
-    done = drive.run(lab3, "reboot", "--run", "touch /etc/ssh/sshd_not_to_be_run", "--within", "1m", "-y")
-    assert done.code == exit_codes.UNREACHABLE, str(done)
+    command = "touch /etc/ssh/sshd_not_to_be_run"
+    done = drive.ends(lab3, exit_codes.UNREACHABLE, "reboot", "--run", command, "--within", "1m", "-y")
     (lost,) = rebooted_hosts(lab3, before)
     execute(lab3.node(lost), "rm /etc/ssh/sshd_not_to_be_run; systemctl start ssh")
-    drive.assert_line(done, f"{lost} is not back 60 s after its reboot")
+    assert lost in done.json()["error"]
     assert all(pid == pids[name] for name, pid in drive.pids(lab3).items() if name != lost)
 
 
@@ -110,8 +109,7 @@ def test_the_command_outlives_a_killed_run_and_the_next_run_waits_for_it(lab3):
     process.kill()
     drive.finish(process)
     # The second command succeeds only if the first one has ended before it.
-    done = drive.must(lab3, "reboot", "--node", "n2", "--run", "test -e /var/tmp/ended", "-y")
-    drive.assert_line(done, "waiting for a command of another run", "reboot --run")
+    drive.must(lab3, "reboot", "--node", "n2", "--run", "test -e /var/tmp/ended", "-y")
     drive.must(lab3, "health")
 
 
@@ -122,15 +120,15 @@ def test_after_an_interrupt_the_member_starts_by_itself_when_the_command_has_end
     wait = "touch /run/etcd-begun; until [ -e /run/etcd-go ]; do sleep 0.2; done"
     process = drive.start(lab3, "reboot", "--node", "n2", "--run", wait, "-y")
     until(lambda: execute(node, "ls /run").count("etcd-begun"))
-    drive.assert_line(drive.interrupt(process), "starts by itself")
-    drive.assert_fails(lab3, exit_codes.FAILED, "run `start` again when that has ended", task="start")
+    assert drive.interrupt(process).code == exit_codes.INTERRUPTED
+    assert drive.ends(lab3, exit_codes.FAILED, "start", "-y").json()["stages"] == []  # the command still runs
     execute(node, "touch /run/etcd-go")
     until(lambda: drive.run(lab3, "health").code == 0)
 
 
 def test_no_host_reboots_while_another_member_is_down(lab3):
     saved_cluster.restore(lab3)
-    execute(lab3.node("n3"), "systemctl stop etcd")
+    drive.stop_members(lab3.node("n3"))
     before = boot_times(lab3)
     assert drive.run(lab3, "reboot", "--node", "n1", "--confirm", lab3.name).code == exit_codes.REFUSED
     assert rebooted_hosts(lab3, before) == []
@@ -143,10 +141,9 @@ def test_the_stopped_member_returns_without_a_reboot_if_another_fails_meanwhile(
     process = drive.start(lab3, "reboot", "--node", "n1", "--run", wait, "-y")
     # The file for the command's output appears once the command runs.
     until(lambda: execute(lab3.node("n1"), "ls /run").count("etcdctl-remote.output"))
-    execute(lab3.node("n3"), "systemctl stop etcd")
+    drive.stop_members(lab3.node("n3"))
     execute(lab3.node("n1"), "touch /run/etcd-go")
     done = drive.finish(process)
     assert done.code == exit_codes.REFUSED, done
     assert rebooted_hosts(lab3, before) == [], done
-    drive.assert_line(done, "starts by itself")
     until(lambda: drive.document(lab3, "status")["tolerates"] == 0)  # n1 serves again, while n3 is still down

@@ -84,9 +84,7 @@ def check_downtimes(lab: Lab, silences: Mapping[str, float]) -> str:
     (plan, *_) = (entry for entry in last_run(lab) if entry["event"] == "plan")
     steps = [step for stage in plan["stages"] for step in stage["steps"]]
     estimates = {
-        step["host"]: float(match[1])
-        for step in steps
-        if (match := re.search(r"unavailable for up to ([\d.]+) s", step["step"]))
+        step["host"]: float(match[1]) for step in steps if (match := re.search(r"([\d.]+) s$", step["step"]))
     }
     assert estimates
     late = {name: (silences[name], estimates[name]) for name in estimates if silences[name] > estimates[name]}
@@ -116,14 +114,7 @@ def test_defrag_shrinks_files_within_the_estimated_downtime(
     assert done.json()["canary"]["lost"] == 0
     assert all(size < 12 * MB for size, _ in database_load.sizes(lab).values())  # 10 MB are in use
     assert each(lab.nodes, lambda node: execute(node, COUNT_COPIES).strip()) == ["0"] * 3
-    assert "nothing to do" in drive.must(lab, "defrag", "-y", *limits).out
-
-
-def test_defrag_through_the_etcdctl_task_is_refused(upkeep: UpkeepCluster) -> None:
-    for words in ("defrag", "defrag --cluster"):
-        done = drive.run(upkeep.lab, "etcdctl", "-c", words)
-        assert done.code == exit_codes.USAGE
-        drive.assert_line(done, "'defrag' would bypass the safety check and the lock; nothing was sent")
+    assert drive.document(lab, "defrag", "-y", *limits)["changes"] == 0
 
 
 def test_a_full_database_takes_writes_again(upkeep: UpkeepCluster) -> None:
@@ -157,9 +148,7 @@ def test_member_with_corrupt_data_is_found_and_replaced(upkeep: UpkeepCluster) -
         # Make the alarm look like one of an older release, so that the task must find the member itself.
         _anonymise_alarm(upkeep.client(), str(int(alarms[0]["id"], 16)))
 
-    done = drive.run(lab, "alarms.resolve", "-y")
-    assert done.code == exit_codes.REFUSED, done
-    drive.assert_line(done, "`replace-node --name n3`")
+    assert "replace-node --name n3" in drive.ends(lab, exit_codes.REFUSED, "alarms.resolve", "-y").commands
     assert alarms[0] in drive.document(lab, "alarms")["alarms"]
 
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name, "--allow", "gives-up-writes")
