@@ -25,20 +25,17 @@ def finish_on_busy_hosts(lab, *words):
 
 @pytest.mark.preinstalled
 @pytest.mark.parametrize(
-    ("task", "step"),  # `step` in the output proves that the task had work to do
-    [
-        pytest.param("restart", "restart etcd", id="restart"),
-        pytest.param("defrag --size 1 --free 1", "defragment", id="defrag"),
-        pytest.param("replace-node --name n2", "promote", id="replace-node"),
-    ],
+    "task",
+    ["restart", "defrag --size 1 --free 1", "replace-node --name n2"],
+    ids=lambda task: task.split()[0],
 )
-def test_task_finishes_on_busy_hosts(lab3, tmp_path, task, step):
+def test_task_finishes_on_busy_hosts(lab3, tmp_path, task):
     saved_cluster.restore(lab3)
     leave_free_pages(lab3)  # so that `defrag` has something to do
     clients.equip(lab3, tmp_path)
     with clients.writing(lab3, tmp_path, retry=True, **CLIENT_PACE) as writes:
-        done = finish_on_busy_hosts(lab3, *task.split())
-    assert step in done.err
+        done = finish_on_busy_hosts(lab3, *task.split(), "-o", "json")
+    assert done.json()["changes"] > 0
     assert all(client.acked for client in writes.values())
     assert clients.lost_writes(lab3, writes) == []
     drive.assert_converged(lab3)

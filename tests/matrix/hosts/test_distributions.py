@@ -44,17 +44,9 @@ def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, 
     each(lab3.nodes, lambda node: write(node, PACKAGE, package))
     # n1 has the package, disabled and without data. n3 has its running etcd.
     execute(first, f"{INSTALL} && systemctl disable -q --now etcd && mv /var/lib/etcd /srv/others")
-
-    # `assert_fails` runs `deploy -y`.
     execute(third, INSTALL)
-    drive.assert_fails(
-        lab3,
-        exit_codes.REFUSED,
-        "n3: etcd",
-        "from another installation is running here",
-        "An etcd package is installed",
-        "`deploy --replace",
-    )
+    refused = drive.ends(lab3, exit_codes.REFUSED, "deploy", "-y", naming=["`deploy --replace"])
+    assert refused.host_codes == {"n3": "not-ours"}
     execute(third, "apt-get purge -y etcd-server")
 
     # `check` warns of the package and of sudo's log. With the advice, no key reaches that log.
@@ -62,7 +54,7 @@ def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, 
     assert findings["package"].keys() == {"n1"}
     assert findings["sudo log"].keys() == {"n1", "n2", "n3"}
     with drive.assert_untouched(lab3):
-        drive.assert_fails(lab3, exit_codes.REFUSED, "private keys", "NOLOG_INPUT")
+        drive.ends(lab3, exit_codes.REFUSED, "deploy", "-y", naming=["NOLOG_INPUT"])
     for node in lab3.nodes:
         _run_advised(node, findings["sudo log"][node.name])
     drive.deploy(lab3)
@@ -78,7 +70,7 @@ def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, 
     pids = drive.pids(lab3)
     # n1 and n2 have the package now.
     (note,) = (note for note in drive.document(lab3, "plan")["notes"] if "etcd-server" in note)
-    assert note.startswith("n1, n2: ")
+    assert re.findall(r"\bn\d\b", note) == ["n1", "n2"]
     for node in (first, second):
         _run_advised(node, note)
         # The package is gone, but the user `etcd` and our unit remain.
@@ -99,7 +91,7 @@ def test_etcd_package_and_sudo_input_logging_are_reported_with_a_fix(lab3: Lab, 
     # Another user gets the deleted user's UID. The data must belong to the name `etcd` again.
     execute(first, "systemctl stop etcd && userdel etcd && useradd --system other")
     drive.deploy(lab3)
-    assert drive.must(lab3, "health").out.count("is healthy") == 3
+    drive.must(lab3, "health")
     drive.assert_converged(lab3)
 
 

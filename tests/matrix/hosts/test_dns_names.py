@@ -74,13 +74,12 @@ def test_nodes_with_only_a_name_are_deployed_and_survive_outages(named_lab: Lab)
 
     # n2 no longer resolves its own name.
     _set_resolver(named_lab, n2, {"n2": []})
-    drive.assert_line(
-        drive.must(named_lab, "status"), f"n2: {NAMES['n2']} does not resolve", f"using {n2.address}"
-    )
+    warnings = drive.must(named_lab, "status").err
+    assert all(value in warnings for value in (NAMES["n2"], n2.address)), warnings
     _set_resolver(named_lab, n2, overrides={})
 
     # n3 is down, and is removed.
-    execute(n3, "systemctl stop etcd ssh.socket ssh; true")
+    execute(n3, "systemctl stop ssh.socket ssh etcd; true")
     try:
         for task in ("status", "check", "certs.list"):
             done = drive.run(named_lab, task)
@@ -99,29 +98,29 @@ def test_a_name_that_gives_no_address_of_its_host_is_refused_before_a_change(nam
     # n1 cannot resolve its own name, and n2's resolves to an address that n2 does not have.
     _set_resolver(named_lab, n2, {"n2": ["192.0.2.9"]})
     with drive.assert_untouched(named_lab):
-        done = drive.assert_fails(
-            named_lab, exit_codes.USAGE, "etcd1.lab.test does not resolve", "resolves to 192.0.2.9"
-        )
+        done = drive.ends(named_lab, exit_codes.USAGE, "deploy", "-y")
+    assert NAMES["n1"] in done.hosts["n1"]
+    assert "192.0.2.9" in done.hosts["n2"]
     # The refusal offers an entry for the inventory that would work.
-    drive.assert_line(done, f"{{address: {n2.address}, advertise: {NAMES['n2']}")
+    assert f"{{address: {n2.address}, advertise: {NAMES['n2']}" in done.err
 
 
 def test_names_that_no_longer_resolve_are_blamed_and_no_firewall(named_lab: Lab) -> None:
-    # Assert that a task names this cause, and does not suspect a firewall.
-    def assert_blames(cause: str, *task: str) -> None:
-        done = drive.run(named_lab, *task)
-        assert cause in done.out + done.err, str(done)
-        assert not re.search("a firewall|open that port", done.out + done.err), str(done)
+    def assert_blames_names(*task: str) -> None:
+        done = drive.run(named_lab, *task, "-o", "json")
+        assert "/etc/hosts" in done.out + done.err, done
+        assert done.codes.isdisjoint({"client-port-closed", "no-cause-found"}), done
+        assert "iptables" not in done.out, done
 
     drive.deploy(named_lab)
     _set_resolver(named_lab, named_lab.node("n1"), {"n3": ["127.0.1.1"]})
-    assert_blames(f"{NAMES['n3']} resolves to", "status")
+    assert_blames_names("status")
     for node in named_lab.nodes:
         _set_resolver(named_lab, node, {name: [] for name in NAMES})
     for task in (["status"], ["check"], ["restart", "-y"]):
-        assert_blames("cannot resolve", *task)
+        assert_blames_names(*task)
     execute(named_lab.node("n2"), "systemctl restart --no-block etcd")
-    assert_blames("cannot resolve", "status")
+    assert_blames_names("status")
     for node in named_lab.nodes:  # the name server now times out instead of refusing
         execute(node, "iptables -A INPUT -p udp --dport 53 -j DROP")
-    assert_blames("cannot resolve", "status")
+    assert_blames_names("status")

@@ -2,6 +2,7 @@
 
 import re
 import shutil
+from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
@@ -10,6 +11,7 @@ from etcdctl_remote.features.lab.hosts import execute, write
 from etcdctl_remote.features.lab.model import Lab, LabNode, each
 from tests import exit_codes
 from tests.cluster import drive, saved_cluster
+from tests.cluster.status_queries import member_ids
 from tests.lab.fixture_types import NEWEST
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -26,8 +28,8 @@ CHANGING = (
 )
 NEED_CONFIRM = ("stop", "destroy", "recover")
 """The tasks that need `--confirm`."""
-HARMFUL = ("quorum", "systemctl", "disable", "move", "empty", "restart", "`deploy`", "`start`")
-"""Words that would show advice to stop or replace a serving etcd."""
+HARMFUL = ("sudo", "systemctl", "deploy", "start", "restart", "recover", "replace-node")
+"""How the commands begin that would stop or replace a serving etcd."""
 
 # The unit of a distribution's package. systemd replaces `%p` with the unit's name, `etcd`.
 UNIT = """[Service]
@@ -79,13 +81,14 @@ def precious_values(lab: Lab) -> list[str]:
     return [execute(node, script, NEWEST).strip() for node in lab.nodes]
 
 
-def assert_refused(lab: Lab, *task: str, message: str) -> None:
-    """Assert that a task is refused, says `message` about every host, and gives no harmful advice."""
-    done = drive.run(lab, *task)
-    assert done.code == exit_codes.REFUSED, done
+def assert_refused(lab: Lab, *task: str, naming: Sequence[str]) -> None:
+    """Assert that a task is refused, names these values for every host, and gives no harmful advice."""
+    done = drive.ends(lab, exit_codes.REFUSED, *task)
     for node in lab.nodes:
-        drive.assert_line(done, f"{node.name}:", message)
-    assert not [word for word in HARMFUL if word in f"{done.out}{done.err}"], done
+        assert done.host_codes[node.name] == "not-ours", done
+        assert all(value in done.hosts[node.name] for value in naming), done
+    advised = [command for command in done.commands if "--replace" not in command]
+    assert not any(command.startswith(HARMFUL) for command in advised), done
     # Only `deploy` offers to replace the other etcd.
     assert ("--replace" in done.err) == (task[0] == "deploy"), done
 
@@ -93,23 +96,20 @@ def assert_refused(lab: Lab, *task: str, message: str) -> None:
 def test_etcd_of_another_installation_is_reported_and_left_running(lab3: Lab) -> None:
     install(lab3, "/var/lib/etcd/default")
     execute(lab3.nodes[0], 'ETCDCTL_API=3 "/opt/etcd/v$1/etcdctl" put precious kept', NEWEST)
-    running = f"etcd {NEWEST} from another installation is running here and has data: etcd.service runs /usr/bin/etcd"
+    running = (NEWEST, "etcd.service", "/usr/bin/etcd")
     with drive.assert_untouched(lab3, but="/var/lib/etcd/"):
         for task in READ_ONLY:
-            assert_refused(lab3, task, message=running)
+            assert_refused(lab3, task, naming=running)
         for words in (*CHANGING, *((task, "--confirm", lab3.name) for task in NEED_CONFIRM)):
-            assert_refused(lab3, *words, message=running)
-        replacing = drive.run(lab3, "deploy", "--replace", "--confirm", lab3.name)
-        assert replacing.code == exit_codes.REFUSED, replacing
-        assert "the key precious was written" in replacing.err, replacing
+            assert_refused(lab3, *words, naming=running)
+        replacing = ("deploy", "--replace", "--confirm", lab3.name)
+        drive.ends(lab3, exit_codes.REFUSED, *replacing, codes="not-replaceable", naming=["precious"])
     assert precious_values(lab3) == ["kept"] * 3
     assert not (lab3.state / "certs").exists()
 
-    each(lab3.nodes, lambda node: execute(node, "systemctl stop etcd"))
+    drive.stop_members(*lab3.nodes)
     for task in (("status",), ("deploy", "-y")):
-        assert_refused(
-            lab3, *task, message="from another installation is stopped here and has data: etcd.service"
-        )
+        assert_refused(lab3, *task, naming=["etcd.service"])
 
     def move_into_container(node: LabNode) -> None:
         write(node, "/etc/systemd/system/kv.service", POD.encode())
@@ -121,11 +121,7 @@ def test_etcd_of_another_installation_is_reported_and_left_running(lab3: Lab) ->
 
     each(lab3.nodes, move_into_container)
     for task in (("status",), ("deploy", "-y")):
-        assert_refused(
-            lab3,
-            *task,
-            message="an etcd from another installation is running here and has data: kv.service, in a container",
-        )
+        assert_refused(lab3, *task, naming=["kv.service"])
     assert precious_values(lab3) == ["kept"] * 3
     each(lab3.nodes, lambda node: execute(node, "systemctl stop kv; rm -r /srv/pod"))
 
@@ -136,9 +132,8 @@ def test_copied_inventory_is_refused_under_another_cluster_name(lab3: Lab, tmp_p
     copy.write_text(lab3.inventory.read_text().replace(f"cluster: {lab3.name}", "cluster: other"))
     for task in (*READ_ONLY, "deploy", "start"):
         words = (task, "-y") if task in ("deploy", "start") else (task,)
-        done = drive.run(lab3, *words, inventory=copy)
-        assert done.code == exit_codes.REFUSED, done
-        drive.assert_line(done, "n1:", f"is a member of the cluster {lab3.name}, not of other")
+        done = drive.ends(lab3, exit_codes.REFUSED, *words, codes="not-ours", inventory=copy)
+        assert lab3.name in done.hosts["n1"]
     assert not (tmp_path / "backups").exists()
     # Under the right cluster name, these tasks need no certificate store.
     shutil.copy(lab3.inventory, copy)
@@ -148,13 +143,13 @@ def test_copied_inventory_is_refused_under_another_cluster_name(lab3: Lab, tmp_p
 
 def test_reinstalled_hosts_rejoin_with_their_kept_data(lab3: Lab) -> None:
     saved_cluster.restore(lab3)
-    members = drive.pids(lab3).keys()
+    members = member_ids(lab3)
     for count in (1, 2, 3):  # how many hosts are reinstalled at once
         drive.put(lab3.nodes[0], "precious", f"kept {count}")
         each(lab3.nodes[-count:], lambda node: execute(node, REINSTALL))
         drive.deploy(lab3)
         assert drive.get(lab3.nodes[2], "precious") == f"kept {count}"
-        assert drive.pids(lab3).keys() == members
+        assert member_ids(lab3) == members
     drive.assert_converged(lab3)
 
 
@@ -169,17 +164,15 @@ def test_reinstalled_host_with_unknown_data_is_replaced_by_the_advice(lab3: Lab)
     # Also leave another installation's data directory there, `default`, as Debian's package names it.
     execute(lab3.nodes[2], "cd /var/lib/etcd; mkdir -p default/member/wal; chown -R --reference=. default")
 
-    done = drive.assert_fails(
-        lab3, exit_codes.REFUSED, "n3: the cluster has a member on this host", "`replace-node --name n3`"
-    )
+    done = drive.ends(lab3, exit_codes.REFUSED, "deploy", "-y", naming=["`replace-node --name n3`"])
+    assert done.host_codes == {"n3": "unknown-data"}
     # Run the advised command, which moves the unknown data to `moved-aside.old`.
     (move_aside,) = re.findall(r"`sudo (sh -c '.*?')`", done.err)
     execute(lab3.nodes[2], move_aside)
 
     # The directory `default` is not ours, and still blocks the replacement.
-    done = drive.run(lab3, "replace-node", "--name", "n3", "-y")
-    assert done.code == exit_codes.REFUSED, done
-    drive.assert_line(done, "n3: /var/lib/etcd", "does not belong to etcd: move those files elsewhere")
+    done = drive.ends(lab3, exit_codes.REFUSED, "replace-node", "--name", "n3", "-y")
+    assert "/var/lib/etcd" in done.hosts["n3"]
     execute(lab3.nodes[2], "mv /var/lib/etcd/default /tmp/")
     drive.must(lab3, "replace-node", "--name", "n3", "-y")
     assert drive.get(lab3.nodes[2], "precious") == "kept"

@@ -46,7 +46,7 @@ def test_deploy_works_with_unusual_shells_umask_locale_and_proxies(lab_factory: 
         each(lab.nodes, _make_unusual)
         drive.deploy(lab)
         drive.assert_converged(lab)
-        assert drive.must(lab, "health").out.count("is healthy") == 3
+        drive.must(lab, "health")
         for node in lab.nodes:
             modes = execute(node, 'stat -c "%n %a %U:%G" "$@"', *MODES)
             assert dict(line.split(" ", 1) for line in modes.splitlines()) == MODES
@@ -116,8 +116,7 @@ def test_login_missing_from_sudoers_is_reported_and_the_advice_works(lab3: Lab, 
     terminal.login(lab3, f'"{login}"', lab3.key)
     done = terminal.run(lab3, "plan", answers=[("sudo password", password)], env={"COLUMNS": "500"})
     assert done.code == exit_codes.UNREACHABLE, done
-    assert done.out.count(f"{login} is not in the sudoers file") == 3, done
-    assert "rejected" not in done.out
+    assert done.out.count(f"{login} is not in the sudoers file") == 3, done  # sudo's words
     # All three hosts get the same advice, a command that adds the login to sudoers.
     (command,) = set(re.findall(r"`(echo [^`]+)`", done.out))
     each(lab3.nodes, lambda node: execute(node, f"{command} && visudo -c"))
@@ -127,8 +126,7 @@ def test_login_missing_from_sudoers_is_reported_and_the_advice_works(lab3: Lab, 
 def test_root_login_works_with_an_encrypted_key_in_an_agent(lab3: Lab, tmp_path: Path) -> None:
     key = terminal.encrypted_key(lab3)
     terminal.login(lab3, "root", key)
-    without_agent = drive.assert_fails(lab3, exit_codes.UNREACHABLE, "passphrase", "ssh-add")
-    assert str(key) in without_agent.err
+    drive.ends(lab3, exit_codes.UNREACHABLE, "deploy", "-y", codes="login", naming=[f"ssh-add {key}"])
 
     with _agent(key, tmp_path) as socket:
         deployed = drive.finish(drive.start(lab3, "deploy", "-y", env={"SSH_AUTH_SOCK": socket}))

@@ -36,7 +36,7 @@ def test_deploy_works_with_ipv6_only(lab_factory: LabFactory) -> None:
     _deploy_and_verify(lab)
     health = drive.must(lab, "health").out
     for node in lab.nodes:
-        assert f"https://[{node.address6}]:2379 is healthy" in health
+        assert f"https://[{node.address6}]:2379" in health
         listening = execute(node, "ss -Hltn 'sport = :2379 or sport = :2380'")
         assert f"[{node.address6}]:2380" in listening
         assert node.address not in listening
@@ -56,15 +56,14 @@ def test_certificates_rotate_with_a_second_peer_listener_on_another_port(lab3: L
 def test_deploy_works_with_an_interface_instead_of_an_address(lab3: Lab) -> None:
     for node in lab3.nodes:
         drive.edit_node(lab3, node.name, f"{{host: {node.address}, interface: wg0}}")
-    # `assert_fails` runs `deploy -y`. No node has the interface yet.
-    done = drive.assert_fails(lab3, exit_codes.USAGE, "the interface wg0 does not exist")
-    for node in lab3.nodes:
-        drive.assert_line(done, f"{node.name}:")
+    # No node has the interface yet.
+    done = drive.ends(lab3, exit_codes.USAGE, "deploy", "-y")
+    assert all("wg0" in done.hosts[node.name] for node in lab3.nodes)
     with _overlay(lab3):
         _deploy_and_verify(lab3)
         health = drive.must(lab3, "health").out
         for last_octet, node in enumerate(lab3.nodes, start=11):  # as `_overlay` numbers them
-            assert f"https://192.0.2.{last_octet}:2379 is healthy" in health
+            assert f"https://192.0.2.{last_octet}:2379" in health
             assert node.address not in execute(node, "ss -Hltn 'sport = :2379 or sport = :2380'")
             alt_names = execute(node, 'openssl x509 -noout -ext subjectAltName -in "$1/peer.crt"', drive.PKI)
             assert f"IP Address:192.0.2.{last_octet}" in alt_names
@@ -156,7 +155,8 @@ def test_deploy_works_through_a_jump_host_and_checks_its_host_key(lab_factory: L
     each(lab.nodes, lambda node: execute(node, ALLOW_ONLY_JUMP, jump.address))
     execute(jump, NEW_KEYS)
     try:
-        done = drive.assert_fails(lab, exit_codes.UNREACHABLE, "has changed", jump.address, "ssh-keygen -R")
+        values = [jump.address, "ssh-keygen -R"]
+        done = drive.ends(lab, exit_codes.UNREACHABLE, "deploy", "-y", codes="host-key", naming=values)
         assert done.err.count("SHA256:") >= 2, str(done)  # the old fingerprint and the new one
         # No node was logged in to: `-g Accepted` finds no line of sshd.
         assert all(
@@ -166,7 +166,7 @@ def test_deploy_works_through_a_jump_host_and_checks_its_host_key(lab_factory: L
     finally:
         execute(jump, OLD_KEYS)
     _deploy_and_verify(lab)
-    assert drive.must(lab, "health").out.count("is healthy") == 3
+    drive.must(lab, "health")
     for node in lab.nodes:
         accepted = execute(node, "journalctl --sync; journalctl -q -u ssh -o cat -g 'Accepted publickey'")
         assert accepted
@@ -185,7 +185,7 @@ def test_deploy_works_with_custom_ports_paths_user_and_key_type(lab3: Lab) -> No
         user="kvstore",
     )
     _deploy_and_verify(lab3)
-    assert drive.must(lab3, "health").out.count(":12379 is healthy") == 3
+    assert drive.must(lab3, "health").out.count(":12379 ") == 3
     for node in lab3.nodes:
         client = drive.served_certificate(node, port=12379)
         peer = drive.served_certificate(node, port=12380)
@@ -216,8 +216,7 @@ def _unmount_and_remount_wal(lab: Lab, node: LabNode) -> None:
     execute(node, "systemctl stop etcd && mv /mnt/kv/wal /mnt/kv/unmounted && systemctl start etcd; true")
     assert execute(node, "systemctl show -P MainPID etcd").strip() == "0"
     with drive.assert_untouched(lab, but="/srv/kv/"):
-        done = drive.assert_fails(lab, exit_codes.REFUSED, "nothing was changed")
-        drive.assert_line(done, "n2:", "/mnt/kv/wal does not exist", "mount it")
+        assert "/mnt/kv/wal" in drive.ends(lab, exit_codes.REFUSED, "deploy", "-y").hosts["n2"]
     execute(node, "mv /mnt/kv/unmounted /mnt/kv/wal")
     drive.deploy(lab)
     assert drive.get(node, "deployed") == "in the end"

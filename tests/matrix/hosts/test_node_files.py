@@ -106,13 +106,12 @@ def test_restore_and_undo_do_not_follow_links_planted_by_the_etcd_user(lab3: Lab
             first,
             "cd moved-aside.2*; mv etcdctl-remote.identity mine; ln -s /srv/secret etcdctl-remote.identity",
         )
-        done = drive.run(lab3, "restore", "--undo", "--confirm", lab3.name)
-        assert done.code == exit_codes.REFUSED, done
-        assert "the data next to it; nothing was changed" in done.err, done
+        undo = ("restore", "--undo", "--confirm", lab3.name)
+        drive.ends(lab3, exit_codes.REFUSED, *undo, naming=["etcdctl-remote.identity"])
         assert "root's" not in execute(first, "cat /etc/etcd/identity")
         # With the real identity back, the undo works.
         as_etcd_user(first, "cd moved-aside.2*[0-9]; mv -T mine etcdctl-remote.identity")
-        drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
+        drive.must(lab3, *undo)
     assert drive.get(third, "when") == "after"
     invariants.assert_consistent(lab3.nodes)
     drive.assert_converged(lab3)

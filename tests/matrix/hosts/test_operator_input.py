@@ -40,7 +40,7 @@ def test_mirror_login_is_used_and_never_shown_or_stored(
     lab.inventory.write_bytes(b"\xff\xfe" + text.replace("\n", "\r\n").encode("utf-16-le"))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     try:
-        first_check = drive.must(lab, "check")
+        first_check = drive.ends(lab, 0, "check")
         runs = [first_check, drive.run(lab, "plan"), drive.deploy(lab)]
 
         # The mirror now rejects the login.
@@ -51,8 +51,9 @@ def test_mirror_login_is_used_and_never_shown_or_stored(
         server.shutdown()
         server.server_close()
 
-    assert "laptop" in first_check.out
-    assert "others can read a login" in first_check.out
+    # `check` warns that the login crosses the network without TLS.
+    warnings = [row["message"] for row in first_check.json()["result"] if row["result"] == "warn"]
+    assert any("https" in message for message in warnings), warnings
     output = "".join(done.out + done.err for done in runs)
     # `journal_path` returns the path of the journal.
     assert "s3cret" not in output + journal_path(lab.inventory).read_text("utf-8")
@@ -66,8 +67,8 @@ def test_mirror_login_is_used_and_never_shown_or_stored(
             ["bash", "-c", f'"$@" {task} >/dev/full', "bash", *drive.PROGRAM],
             cwd=tmp_path, env=environ, capture_output=True, text=True,
         )  # fmt: skip
-        lines = [line for line in done.stderr.splitlines() if not line.startswith("connecting to")]
-        assert lines == ["error: cannot write to standard output: No space left on device"], task
+        assert done.stderr.count("No space left on device") == 1, done  # the kernel's words
+        assert "Traceback" not in done.stderr, done
         assert done.returncode == exit_codes.FAILED
 
     # etcdctl warns of every unknown `ETCDCTL_*` variable. So ours is named ETCDCTLREMOTE_INVENTORY:

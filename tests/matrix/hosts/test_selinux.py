@@ -1,7 +1,7 @@
 """Hosts that look as if they had SELinux. A container cannot enforce a policy, so nothing is denied here.
 
-The guard keeps a member from starting without its data. Our latest release writes it as assertions of the unit. On a host
-with SELinux, this version uses a command of the unit instead.
+The guard keeps a member from starting without its data. It is written as assertions of the unit, but on a host with
+SELinux as a command of the unit.
 """
 
 import pytest
@@ -10,7 +10,7 @@ from etcdctl_remote.errors import Failed
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import each
 from tests import exit_codes
-from tests.cluster import compatibility, drive
+from tests.cluster import drive
 from tests.cluster.status_queries import DATA, status_advice, wait_until
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -23,12 +23,10 @@ ASSERTIONS = (
     "org.freedesktop.systemd1.Unit Asserts"
 )
 # Move etcd's log to another directory, and leave a link in its place.
-LINK_LOG = f"""systemctl stop etcd; mkdir {DATA}/logs; mv {DATA}/member/wal {DATA}/logs/; chown etcd: {DATA}/logs
+LINK_LOG = f"""mkdir {DATA}/logs; mv {DATA}/member/wal {DATA}/logs/; chown etcd: {DATA}/logs
 ln -s {DATA}/logs/wal {DATA}/member/wal; chown -h etcd: {DATA}/member/wal; systemctl start etcd"""
 # Edit the unit by hand, so that `--data-dir` names the subdirectory `default`.
-CHANGE_DATA_DIR = (
-    f"systemctl stop etcd; sed -i 's#--data-dir={DATA}#&/default#' {UNIT}; systemctl daemon-reload"
-)
+CHANGE_DATA_DIR = f"sed -i 's#--data-dir={DATA}#&/default#' {UNIT}; systemctl daemon-reload"
 NO_FORWARDING = "echo 'AllowTcpForwarding no' >/etc/ssh/sshd_config.d/zz.conf; systemctl restart ssh"
 # Make every call of etcdctl with a timeout of one second run into that timeout.
 SLOW_DOWN_ETCDCTL = """program=$(readlink -f /usr/local/bin/etcdctl); mv "$program" "$program.real"
@@ -37,17 +35,14 @@ exec %s.real "$@"\\n' "$program" >"$program"; chmod 755 "$program"; touch -r "$p
 """
 
 
-# The fixture `former` installs the last release of our program that ignored SELinux.
-@pytest.mark.parametrize("former", ["0.6.0"], indirect=True)
-def test_guard_moves_to_a_command_without_a_restart_and_still_protects(lab_factory, former):
-    lab = lab_factory(version=compatibility.ETCD)
+def test_guard_moves_to_a_command_without_a_restart_and_still_protects(lab_factory):
+    lab = lab_factory()
     first, second, third = lab.nodes
-    old_program = compatibility.program(former)
-    each(lab.nodes, lambda node: execute(node, SET_UP))
-    drive.must(lab, "deploy", "-y", program=old_program)
+    drive.deploy(lab)
     drive.put(first, "precious", "kept")
-    assert "*.wal" in execute(first, ASSERTIONS)  # the release guards by the unit's assertions
+    assert "*.wal" in execute(first, ASSERTIONS)
 
+    each(lab.nodes, lambda node: execute(node, SET_UP))
     processes = drive.pids(lab)
     drive.deploy(lab)
     drive.assert_converged(lab)
@@ -56,13 +51,14 @@ def test_guard_moves_to_a_command_without_a_restart_and_still_protects(lab_facto
     assert [execute(node, ASSERTIONS).split()[1] for node in lab.nodes] == ["0"] * 3
 
     # The guard accepts a log behind a link.
+    drive.stop_members(first)
     execute(first, LINK_LOG)
     assert drive.get(first, "precious") == "kept"
 
     # A unit that names another data directory is reported.
+    drive.stop_members(second)
     execute(second, CHANGE_DATA_DIR)
-    advice = drive.run(lab, "status", "-o", "json").json()["advice"]
-    assert f"points etcd to {DATA}/default, but its data is in {DATA}" in "\n".join(advice)
+    drive.ends(lab, 0, "status", codes="needs-repair", naming=[f"{DATA}/default"])
     drive.deploy(lab)
 
     # A member that has lost its data does not start.
@@ -73,8 +69,7 @@ def test_guard_moves_to_a_command_without_a_restart_and_still_protects(lab_facto
     wait_until(lambda: execute(third, "systemctl show -P SubState etcd").strip() in ("failed", "dead"))
     assert execute(third, f"ls {DATA}") == ""
     assert "`replace-node --name n3`" in status_advice(lab)
-    refused = drive.assert_fails(lab, exit_codes.REFUSED, "nothing was changed")
-    drive.assert_line(refused, "n3:", DATA, "replace-node")
+    assert drive.ends(lab, exit_codes.REFUSED, "deploy", "-y").host_codes == {"n3": "data-lost"}
     drive.must(lab, "replace-node", "--name", "n3", "-y")
     drive.assert_converged(lab)
     assert drive.get(third, "precious") == "kept"

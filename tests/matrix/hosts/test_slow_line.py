@@ -81,7 +81,7 @@ def test_a_long_upload_names_the_setting_that_lets_hosts_download(lab3: Lab) -> 
     """Three archives need over half a minute on this line."""
     with slow_line(lab3, round_trip=0, down=1e9, up=15e6):
         done = drive.deploy(lab3)
-    assert "this upload takes more than 20 s; with `release: {fetch: hosts}`" in done.err
+    assert "release: {fetch: hosts}" in done.commands
 
 
 def test_hosts_download_the_release_or_get_an_upload(lab3: Lab) -> None:
@@ -97,7 +97,7 @@ def test_hosts_download_the_release_or_get_an_upload(lab3: Lab) -> None:
     assert len(mirror.asked) == 2  # by n1 and n2
     sent_bytes = line.up.counted
     assert [node.name for node in lab3.nodes if sent_bytes[node.name] >= 500_000] == ["n3"], sent_bytes
-    assert "n3 | cannot download" in done.err
+    assert mirror.url in done.err  # the address that n3 could not use
     assert "open-sesame" not in done.out + done.err + execute(lab3.nodes[0], "journalctl -q --no-pager")
     drive.assert_converged(lab3)
 

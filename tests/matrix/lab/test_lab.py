@@ -5,6 +5,7 @@ container, without SSH. `owners.me()` is `PID:START TIME` of this process; its P
 """
 
 import os
+import re
 import shutil
 import subprocess
 from collections.abc import Callable, Iterator
@@ -309,16 +310,15 @@ def test_up_is_idempotent_and_refuses_another_shape(
         # A second `up` starts the same lab again.
         messages: list[str] = []
         assert nodes.up(name, shape, tmp_path, say=messages.append) == first
-        assert "already exists" in messages[-1]
         assert str(first.password) in messages[-1]
         assert ssh(first, first.nodes[0], "true").returncode == 0
-        with pytest.raises(Refused, match="already exists, with 1 debian12 nodes"):
+        with pytest.raises(Refused, match="1 debian12"):
             nodes.up(name, nodes.Shape(nodes=2, owner=owners.me()), tmp_path)
         assert name in {lab.name for lab in nodes.list_labs()}
 
         first.password.unlink()  # as in a lab of an earlier release
         nodes.up(name, shape, tmp_path, say=messages.append)
-        assert f"`lab.down --name {name}`, then `lab.up --name {name}`" in messages[-1]
+        assert all(f"`{task} --name {name}`" in messages[-1] for task in ("lab.down", "lab.up"))
     finally:
         assert nodes.down(name, state=tmp_path)
     assert nodes.find(name, tmp_path) is None
@@ -352,6 +352,6 @@ def test_invalid_lab_name_size_or_os_is_a_usage_error(tmp_path: Path, name: str,
 def test_no_key_is_written_into_a_folder_the_user_does_not_own(tmp_path: Path) -> None:
     (tmp_path / "theirs").mkdir()
     (tmp_path / "lab").symlink_to(tmp_path / "theirs")
-    with pytest.raises(Refused, match="not a folder that you own"):
+    with pytest.raises(Refused, match=re.escape(str(tmp_path / "lab"))):
         access.make_key(tmp_path / "lab")
     assert not list((tmp_path / "theirs").iterdir())

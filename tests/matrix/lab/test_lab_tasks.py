@@ -38,12 +38,12 @@ def test_lab_tasks_create_list_and_remove_a_usable_lab(tmp_path: Path, lab_pool:
         assert len(listed) == 1
         assert node.address in listed[0]
         run(tmp_path, "deploy", "-y", "-i", inventory)
-        assert f"https://{node.address}:2379 is healthy" in run(tmp_path, "health", "-i", inventory)
-        assert f"{name} is removed" in run(tmp_path, "lab.down", "--name", name)
+        assert f"https://{node.address}:2379" in run(tmp_path, "health", "-i", inventory)
+        run(tmp_path, "lab.down", "--name", name)
+        assert name not in run(tmp_path, "lab.list")
+        assert not Path(inventory).exists()
     finally:
         nodes.down(name, state=tmp_path / ".lab")
-    assert name not in run(tmp_path, "lab.list")
-    assert not Path(inventory).exists()
 
 
 def test_a_lab_belongs_to_its_folder(tmp_path: Path, lab_pool: object) -> None:
@@ -57,8 +57,9 @@ def test_a_lab_belongs_to_its_folder(tmp_path: Path, lab_pool: object) -> None:
             run(folder, "lab.up", "--nodes", "1", "--name", name)
         (node,) = nodes.find(name, theirs / ".lab").nodes  # type: ignore[union-attr]
         assert [line for line in run(ours, "lab.list").splitlines() if node.address in line] == []
-        assert f"{name} is removed" in run(ours, "lab.down", "--name", name)
-        assert f"there is no lab {name}" in run(ours, "lab.down", "--name", name)
+        for _ in range(2):  # the second run finds no lab, and takes no other
+            run(ours, "lab.down", "--name", name)
+            assert nodes.find(name, ours / ".lab") is None
         assert node.address in run(theirs, "lab.list")
         assert node.handle().status == "running"
         assert (theirs / ".lab" / name / "inventory.yaml").is_file()

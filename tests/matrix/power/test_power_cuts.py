@@ -65,7 +65,7 @@ def test_files_and_keys_survive_a_cut_after_a_deploy_during_a_restore_and_after_
 
     drive.deploy(lab)
     write_key(machine, "older")
-    with subtests.test("after a deploy"):
+    with subtests.test("once deployed"):
         cut_power_and_compare(machine)
     assert read_key(machine) == "older"
 
