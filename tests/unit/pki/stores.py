@@ -1,10 +1,8 @@
 """Helpers for tests of the certificate store: read its files, and watch or kill its writes."""
 
-import itertools
 import os
-import signal
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -48,23 +46,23 @@ def before_each_change(hook: Callable[[str], object]) -> Iterator[None]:
         yield
 
 
-def killed_at(change: int, work: Callable[[], object], kind: str = "") -> int:
-    """Run `work` in a child that kills itself before disk change number `change`, from 0. Return its wait status.
+class _Killed(BaseException):
+    """Unwinds the work. It is no `Exception`, so no handler of errors sees it."""
 
-    With `kind`, only changes of that kind are counted.
+
+def killed_at(change: int, work: Callable[[], object], kind: str = "") -> bool:
+    """Kill `work` before its disk change number `change`, from 0. Return False if it has ended earlier.
+
+    Every later change fails too, so the work cannot clean up, as after SIGKILL. With `kind`, only such changes are counted.
     """
-    count = itertools.count()
+    begun: list[str] = []
 
     def die(step: str) -> None:
-        if step.startswith(kind) and next(count) == change:
-            os.kill(os.getpid(), signal.SIGKILL)
+        if step.startswith(kind):
+            begun.append(step)
+        if len(begun) > change:
+            raise _Killed
 
-    child = os.fork()
-    if child == 0:
-        try:
-            with before_each_change(die):
-                work()
-            os._exit(0)
-        finally:
-            os._exit(1)
-    return os.waitpid(child, 0)[1]
+    with suppress(_Killed), before_each_change(die):
+        work()
+    return len(begun) > change

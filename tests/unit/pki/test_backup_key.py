@@ -4,7 +4,6 @@
 """
 
 import itertools
-import os
 
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec
@@ -45,13 +44,13 @@ def test_signing_key_is_not_created_without_certificates(cluster: ClusterSpec) -
 def test_killed_key_creation_leaves_a_whole_key_or_none(store: Store) -> None:
     # Kill the creation before its first change of the disk, then before its second, until a run ends by itself.
     for kill_point in itertools.count():
-        status = killed_at(kill_point, store.ensure_backup_signer)
+        was_killed = killed_at(kill_point, store.ensure_backup_signer)
         surviving_keys = backup_key.read(store.root).keys
         assert store.ensure_backup_signer().has_signed(TEXT, store.ensure_backup_signer().sign(TEXT))
         if surviving_keys:  # the next run uses the key that survived, and makes no other
             assert surviving_keys[0].sign(TEXT).hex() == store.ensure_backup_signer().sign(TEXT)
         (store.root / backup_key.FILE).unlink()
-        if not os.WIFSIGNALED(status):
+        if not was_killed:
             break
     assert kill_point > 3  # the loop has really killed it at several places
 

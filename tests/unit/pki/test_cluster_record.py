@@ -5,7 +5,6 @@ generation of `cluster`; `prepare` computes the next. The *token* identifies the
 """
 
 import itertools
-import os
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
@@ -159,16 +158,15 @@ def test_killed_write_of_the_cluster_record_is_all_or_nothing(store: Store, clus
     for kill_point in itertools.count():
         store.save(load_generation(store).with_new_token())
         token = load_generation(store).token
-        status = killed_at(kill_point, partial(store.record_formed, token, SERVED))
+        was_killed = killed_at(kill_point, partial(store.record_formed, token, SERVED))
         assert load_generation(store).formed in (None, SERVED)
         store.record_formed(token, SERVED)
         assert load_generation(store).formed == SERVED
         store.save(store.prepare(cluster, NOW))
         # That save has removed the temporary files of the killed write.
         assert not list(store.root.rglob(".partial-*")), kill_point
-        if not os.WIFSIGNALED(status):
+        if not was_killed:
             break
-    assert os.waitstatus_to_exitcode(status) == 0
     assert kill_point > 5  # the loop has really killed it at several places
 
 

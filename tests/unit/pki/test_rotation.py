@@ -7,10 +7,10 @@ CAs, those that do not sign. `store` begins with its first generation. By defaul
 
 import itertools
 import json
-import os
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import datetime, timedelta
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -302,11 +302,6 @@ def test_rollback_is_refused_after_another_run_changed_the_store(cluster: Cluste
         store.save(back)
 
 
-def _kill_save(store: Store, generation: Generation, kill_point: int) -> int:
-    """Save in a child that kills itself before disk change number `kill_point`, and return its wait status."""
-    return killed_at(kill_point, lambda: store.save(generation))
-
-
 @pytest.mark.long
 # `begun` is the number of phases that are saved before the one that is killed.
 @pytest.mark.parametrize("begun", [0, 1, 2])
@@ -324,7 +319,7 @@ def test_killed_save_leaves_the_old_or_the_new_rotation_state(
             store.save(to_save)
             to_save = renew_leaves(rotation.next_ca_state(load_generation(store)), cluster, NOW)
 
-        status = _kill_save(store, to_save, kill_point)
+        was_killed = killed_at(kill_point, partial(store.save, to_save))
 
         loaded = load_generation(store)
         assert trusts(loaded, loaded)
@@ -338,7 +333,6 @@ def test_killed_save_leaves_the_old_or_the_new_rotation_state(
         while load_generation(store).rotation:
             store.save(renew_leaves(rotation.next_ca_state(load_generation(store)), cluster, NOW))
         assert not list(store.root.rglob(".partial-*"))
-        if not os.WIFSIGNALED(status):
+        if not was_killed:
             break
-    assert os.waitstatus_to_exitcode(status) == 0
     assert len(outcomes) == 2  # some kills have left the old state, and some the new one

@@ -335,7 +335,7 @@ def test_sealing_killed_anywhere_loses_no_key(cluster: ClusterSpec, age: CaKeySp
         cluster = replace(cluster, name=f"killed-{kill_point}")
         sealed = replace(sealed, name=cluster.name)
         save(open_store(cluster), cluster)
-        status = killed_at(kill_point, partial(reinit, sealed, None))
+        was_killed = killed_at(kill_point, partial(reinit, sealed, None))
         # Whatever the kill has left, the CAs can still sign, and a second run seals the rest.
         save(open_store(sealed), sealed, RENEW_ALL)
         reinit(sealed)
@@ -344,9 +344,8 @@ def test_sealing_killed_anywhere_loses_no_key(cluster: ClusterSpec, age: CaKeySp
         assert key_files == {"ca.key.age", "peer-ca.key.age"}, kill_point
         assert not list(root.rglob(".partial-*")), kill_point
         save(open_store(sealed), sealed, RENEW_ALL)
-        if not os.WIFSIGNALED(status):
+        if not was_killed:
             break
-    assert os.waitstatus_to_exitcode(status) == 0
     assert kill_point > 8  # the loop has really killed it at many places
 
 

@@ -1,14 +1,13 @@
 """After a kill at any moment, or two concurrent runs, the store loads and holds one complete state.
 
-`killed_at(kill_point, work)` runs `work` in a child, which kills itself before the disk change with that number. Each
-loop tries one kill point after another, until the child ends by itself. Temporary files are named `.partial-*`.
+`killed_at(kill_point, work)` kills `work` before the disk change with that number. Each
+loop tries one kill point after another, until the work ends by itself. Temporary files are named `.partial-*`.
 The *register* lists the certificates that were issued for applications.
 """
 
 import itertools
-import os
-from collections.abc import Mapping
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -32,19 +31,13 @@ def cluster(tmp_path: Path) -> ClusterSpec:
     return ClusterSpec("demo", Version(3, 6, 14), NODES, tmp_path / "inventory.yaml")
 
 
-def _kill_save(store: Store, cluster: ClusterSpec, kill_point: int) -> int:
-    """Save in a child that kills itself at this kill point, and return its wait status."""
-    generation = store.prepare(cluster, NOW)
-    return killed_at(kill_point, lambda: store.save(generation))
-
-
 @pytest.mark.long
 def test_a_first_save_killed_anywhere_is_finished_by_the_next_run(cluster: ClusterSpec) -> None:
     certs = Store.beside(cluster).root.parent
     first = Store(certs / "first").prepare(cluster, NOW)
     for kill_point in itertools.count():
         store = Store(certs / f"killed-{kill_point}")
-        status = killed_at(kill_point, lambda: store.save(first))  # noqa: B023 (called at once)
+        was_killed = killed_at(kill_point, partial(store.save, first))
         saved_cas = [path.read_bytes() for path in store.root.glob("ca/0001/ca.crt")]
         again = store.prepare(cluster, NOW)
         # A CA that reached the disk is used again.
@@ -53,9 +46,8 @@ def test_a_first_save_killed_anywhere_is_finished_by_the_next_run(cluster: Clust
         assert [path.name for path in (store.root / "ca").iterdir()] == ["0001"], kill_point
         assert not list(store.root.rglob(".partial-*")), kill_point
         assert store.prepare(cluster, NOW).unsaved_changes == (), kill_point
-        if not os.WIFSIGNALED(status):
+        if not was_killed:
             break
-    assert os.waitstatus_to_exitcode(status) == 0
     assert kill_point > 40  # the loop has really killed it at many places
 
 
@@ -68,7 +60,7 @@ def test_a_later_save_killed_anywhere_leaves_the_old_state_or_the_new(cluster: C
         # A new name makes each round issue new certificates.
         desired = replace(cluster, pki=PkiSpec(names=(f"x{kill_point}.example",)))
         before = store.load()
-        status = _kill_save(store, desired, kill_point)
+        was_killed = killed_at(kill_point, partial(store.save, store.prepare(desired, NOW)))
         after = store.load()
         again = store.prepare(desired, NOW)
         assert before is not None
@@ -81,9 +73,8 @@ def test_a_later_save_killed_anywhere_leaves_the_old_state_or_the_new(cluster: C
         outcomes.add(kept_old_state)
         store.save(again)
         assert store.prepare(desired, NOW).unsaved_changes == ()
-        if not os.WIFSIGNALED(status):
+        if not was_killed:
             break
-    assert os.waitstatus_to_exitcode(status) == 0
     assert kill_point > 20  # the loop has really killed it at many places
     assert outcomes == {True, False}
 
@@ -153,11 +144,6 @@ def test_second_writer_is_refused_during_a_save(cluster: ClusterSpec) -> None:
     assert all("another process is changing these certificates" in message for message in refusals)
 
 
-def _kill_register(store: Store, files: Mapping[str, bytes], kill_point: int) -> int:
-    """Register a certificate in a child that kills itself at this kill point, and return its wait status."""
-    return killed_at(kill_point, lambda: store.append(files))
-
-
 def test_killed_write_of_a_register_entry_is_all_or_nothing(cluster: ClusterSpec) -> None:
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))
@@ -165,13 +151,12 @@ def test_killed_write_of_a_register_entry_is_all_or_nothing(cluster: ClusterSpec
     issued = issue(cluster, IssueOptions("app"), NOW).certificate
     for kill_point in itertools.count():
         before = len(read_register(store.root))
-        status = _kill_register(store, entry_files(issued), kill_point)
+        was_killed = killed_at(kill_point, partial(store.append, entry_files(issued)))
         after = read_register(store.root)
         assert len(after) - before in (0, 1), kill_point
         assert {entry.leaf.serial for entry in after} == {issued.leaf.serial}
         assert store.load() == generation
-        if not os.WIFSIGNALED(status):
+        if not was_killed:
             break
-    assert os.waitstatus_to_exitcode(status) == 0
     assert kill_point > 5  # the loop has really killed it at several places
     assert not list(store.root.rglob(".partial-*"))

@@ -157,20 +157,13 @@ def test_file_in_place_of_the_certs_folder_is_reported(cluster: ClusterSpec) -> 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become the other user of this test")
 def test_store_of_another_user_is_reported_with_a_chown_hint(store: Store, cluster: ClusterSpec) -> None:
     """This happens after one run with sudo. The error advises `chown`, without a traceback."""
-    # A child becomes another user, and sends its error back through a pipe.
-    read, write = os.pipe()
-    child = os.fork()
-    if child == 0:
-        os.setuid(65534)  # nobody
-        try:
+    os.seteuid(65534)  # nobody
+    try:
+        with pytest.raises(UsageError) as caught:
             store.prepare(cluster, NOW)
-        except UsageError as error:
-            os.write(write, str(error).encode())
-        os._exit(0)
-    os.close(write)
-    os.waitpid(child, 0)
-    message = os.read(read, 4096).decode()
-    os.close(read)
+    finally:
+        os.seteuid(0)
+    message = str(caught.value)
     assert "cannot be read: Permission denied" in message
     assert "chown" in message
 

@@ -5,8 +5,8 @@
 
 import contextlib
 import os
-import pty
 import signal
+import subprocess
 import sys
 import threading
 from types import SimpleNamespace
@@ -112,9 +112,10 @@ def test_an_interrupt_waits_less_than_a_second_for_all_threads(monkeypatch: pyte
 
 # A program in which one thread asks for a password. At its end it prints whether the terminal echoes.
 PROMPT = """
-import signal, termios
+import os, termios
 from etcdctl_remote.remote import fleet
 from getpass import getpass
+os.login_tty(0)
 fleet.THREAD_EXIT_SECONDS = 0.01  # the thread that asks never ends
 try:
     fleet.Fleet({}).spread({"a": 1, "b": 2}, lambda item: getpass("asked") if item == 1 else None)
@@ -126,17 +127,17 @@ finally:
 
 def test_an_interrupt_at_a_password_leaves_the_terminal_as_it_was() -> None:
     """The thread that turned the echo off never gets to turn it on again."""
-    child, terminal = pty.fork()
-    if child == 0:
-        os.execv(sys.executable, [sys.executable, "-c", PROMPT])  # noqa: S606 (our own program)
+    terminal, its_end = os.openpty()
+    child = subprocess.Popen([sys.executable, "-c", PROMPT], stdin=its_end)
+    os.close(its_end)
     output = b""
     while b"asked" not in output:
         output += os.read(terminal, 1000)
-    os.kill(child, signal.SIGINT)
+    child.send_signal(signal.SIGINT)
     with contextlib.suppress(OSError):  # the other end is closed, so the output is complete
         while True:
             output += os.read(terminal, 1000)
-    os.waitpid(child, 0)
+    child.wait()
     os.close(terminal)
     assert b"echo is True" in output
     assert b"KeyboardInterrupt" in output

@@ -8,9 +8,7 @@ is empty if there was nothing to do.
 import errno
 import io
 import itertools
-import os
 import tarfile
-from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -28,16 +26,9 @@ from etcdctl_remote.pki.generation import Due, Formed
 from etcdctl_remote.pki.keyring import Keyring, Passphrase, encrypt
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.values.secret import Secret
-from tests.unit.memory_folders import in_memory
 from tests.unit.pki.stores import before_each_change, killed_at
 
 NOW = datetime(2030, 5, 17, 12, tzinfo=UTC)
-
-
-@pytest.fixture
-def tmp_path(tmp_path: Path) -> Iterator[Path]:
-    with in_memory(tmp_path) as folder:
-        yield folder
 
 
 @pytest.fixture
@@ -214,14 +205,14 @@ def test_a_restore_killed_anywhere_is_finished_by_the_next(
         def run_restore() -> None:
             restore(cluster, store, out, keyring_of(identity), NOW)
 
-        status = killed_at(killed_before, run_restore, kind="rename")
+        was_killed = killed_at(killed_before, run_restore, kind="rename")
         restore(cluster, store, out, keyring_of(identity), NOW)
         assert tree(store.root) == backed_up
         aside = store.root.with_name("demo.moved-aside.20300517T120000")
         assert tree(aside) == present
         assert sorted(path.name for path in store.root.parent.iterdir()) == ["demo", aside.name]
         aside.rename(store.root.parent.parent / f"aside-{killed_before}")
-        if not os.WIFSIGNALED(status):
+        if not was_killed:
             break
     assert killed_before == 2  # a restore renames twice, so the third run was not killed
 
@@ -268,7 +259,7 @@ def test_restoring_an_old_copy_keeps_the_backup_signing_key(
         def run_restore(at: datetime = NOW + timedelta(seconds=2 * killed_before)) -> None:
             restore(cluster, store, old, keyring_of(identity), at)
 
-        assert os.WIFSIGNALED(killed_at(killed_before, run_restore, kind="rename")) is (killed_before < 2)
+        assert killed_at(killed_before, run_restore, kind="rename") is (killed_before < 2)
         restore(cluster, store, old, keyring_of(identity), NOW + timedelta(seconds=2 * killed_before + 1))
         assert store.ensure_backup_signer().has_signed(b"x", signer.sign(b"x"))
     assert restore(cluster, store, old, keyring_of(identity), NOW) == ""
