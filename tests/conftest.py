@@ -10,12 +10,11 @@ import signal
 import tarfile
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import nullcontext
 from pathlib import Path
 from typing import Unpack
 
 import pytest
-from hypothesis import HealthCheck, settings
+from hypothesis import HealthCheck, is_hypothesis_test, settings
 
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.features.lab import access
@@ -55,7 +54,9 @@ def pytest_configure() -> None:
 
 
 def pytest_itemcollected(item: pytest.Function) -> None:
-    """Mark the cases that need other versions of etcd, because `make test` has only the demo's version."""
+    """Keep property tests out of `make test`, and the cases that need another etcd than the demo's."""
+    if is_hypothesis_test(item.obj):
+        item.add_marker("slow")  # in a new checkout, Hypothesis needs seconds before its first example
     if "programs" not in item.fixturenames:
         return
     versions = set(re.findall(r"3\.\d+\.\d+", item.name)) - {NEWEST}
@@ -63,18 +64,30 @@ def pytest_itemcollected(item: pytest.Function) -> None:
         item.add_marker("long" if versions & set(archives.FOR_TESTS) else "slow")
 
 
-def pytest_collection_finish() -> None:
-    """Freeze the collected tests, which live until the end. Scanning them for garbage took a tenth of the run."""
-    gc.collect()
+def pytest_sessionstart() -> None:
+    """Look for no garbage while modules and tests are collected: they all live until the end."""
+    gc.disable()
+
+
+def pytest_runtestloop() -> None:
+    """Look for garbage only among the objects that tests create, and seldom."""
     gc.freeze()
-    gc.set_threshold(20_000)
+    gc.set_threshold(50_000)
+    gc.enable()
+
+
+def pytest_sessionfinish() -> None:
+    """Spare pytest and Python their last searches for garbage, which take seconds among the cached syntax trees."""
+    gc.freeze()
 
 
 @pytest.fixture(autouse=True)
 def shell_of_hosts(request: pytest.FixtureRequest) -> Iterator[None]:
     """Choose the shell of a test that has the mark `runs`: see `tests/shells.py`."""
-    names = [name for mark in request.node.iter_markers("runs") for name in mark.args]
-    with shells.using_shell(request.param, names) if hasattr(request, "param") else nullcontext():
+    if not hasattr(request, "param"):
+        yield
+        return
+    with shells.using_shell(request.param, shells.named_by(request.node)):
         yield
 
 
@@ -90,7 +103,7 @@ def no_cloud_credentials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Non
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """Parametrize a test by shell, by pair of etcd and Debian versions, or by cell of the fault matrix."""
     if metafunc.definition.get_closest_marker("runs"):
-        metafunc.parametrize("shell_of_hosts", shells.SHELLS, indirect=True)
+        metafunc.parametrize("shell_of_hosts", shells.shells_for(metafunc.definition), indirect=True)
     if "pair" in metafunc.fixturenames:
         metafunc.parametrize("pair", PAIRS, ids=str)
     if "cell" in metafunc.fixturenames:

@@ -1,8 +1,9 @@
 """Run the scripts for hosts under both shells that hosts have as `sh`: dash (Debian, Ubuntu) and bash (the others).
 
-A test with the mark `runs` runs once for each shell. It starts scripts with `sh(…)`, as `LocalHost` does. If the mark
-names scripts, the test fails unless the shell has run each of them. `tests/unit/scripts/test_folder.py` checks that every
-script is named by such a mark.
+A test with the mark `runs` starts scripts with `sh(…)`, as `LocalHost` does. If the mark names scripts, the test runs once
+for each shell, and fails unless the shell has run each of them. `tests/unit/scripts/test_folder.py` checks that every
+script is named by such a mark. The further tests of a script, whose mark names none, run under dash, the stricter shell.
+With `runs(bash=True)`, such a test runs under both.
 
 Under dash, a script that includes `lib/durable.sh` runs under strace, and the test fails if `tests/sync_order.py` finds a
 change that is synced too late.
@@ -20,7 +21,6 @@ import pytest
 from etcdctl_remote import scripts
 from tests import sync_order
 
-SHELLS = ("dash", "bash")
 runs = pytest.mark.runs
 
 _RECORDING_WRAPPER = """#!/bin/sh
@@ -29,6 +29,15 @@ exec {program} "$@"
 """
 _chosen: list[Path] = []
 """The folder with the current test's `sh`."""
+
+
+def named_by(test: pytest.Item) -> list[str]:
+    return [name for mark in test.iter_markers("runs") for name in mark.args]
+
+
+def shells_for(test: pytest.Item) -> list[str]:
+    asks_for_bash = any(mark.args or mark.kwargs.get("bash") for mark in test.iter_markers("runs"))
+    return ["dash", "bash"] if asks_for_bash else ["dash"]
 
 
 def sh(script: str, *args: object, swapped: Mapping[str, object] | None = None) -> list[str]:

@@ -11,7 +11,7 @@ from tests.shells import runs, sh
 START = """exec_etcd sh -c 'echo "$$ $ETCD_UNSUPPORTED_ARCH${ETCD_NAME+ named}${variable+ variable}"' & wait; echo $!"""
 
 
-@runs()
+@runs(bash=True)
 def test_the_program_is_the_background_process_and_has_none_of_our_variables(tmp_path):
     forking_env = tmp_path / "env"  # as in older uutils
     forking_env.write_text(f'#!/bin/sh\n{shutil.which("env")} "$@"\nexit\n')
