@@ -21,6 +21,15 @@ def run(lab, command, code=0):
     return _check_run(command, drive.run(lab, *command.split()), code)
 
 
+def ends(lab, exit_code, command, codes=""):
+    """Do the same with `-o json`, and assert that the task gives these codes, which spaces separate."""
+    return _check_run(command, drive.ends(lab, exit_code, *command.split(), codes=codes), exit_code)
+
+
+def refused(lab, command, codes=""):
+    return ends(lab, exit_codes.REFUSED, command, codes)
+
+
 def run_advised(lab, command):
     """Run an advised task, and answer its question."""
     return _check_run(command, run_and_confirm(lab, *command.split()), code=0)
@@ -40,7 +49,7 @@ def kill_after(lab, step, command):
 
 
 def reports_unfinished_run(lab):
-    return "has not finished" in " ".join(drive.run(lab, "status", "-o", "json").json()["advice"])
+    return any(code.endswith("-unfinished") for code in drive.document(lab, "status")["advice_codes"])
 
 
 def owners_files(lab):
@@ -69,9 +78,9 @@ def follow_status(lab):
 
 def save_stopped(lab):
     """Save the data of a stopped cluster, and return the backup's name. It is unconfirmed, so the task exits 1."""
-    output = run(lab, "backup", code=exit_codes.FAILED).out
-    assert "test restore passed" in output
-    return output.partition(":")[0]
+    backup = ends(lab, exit_codes.FAILED, "backup", codes="backup-unconfirmed").json()
+    assert backup["drilled"]
+    return backup["name"]
 
 
 def remove_local_files(lab):
@@ -96,15 +105,15 @@ def run_read_only_tasks(lab):
         "certs",
         "alarms",
     )
-    runs = {task.split()[0]: run(lab, task) for task in (*tasks, "backup", "backup.verify", "overview")}
+    tasks += ("backup -o json", "backup.verify", "overview")
+    runs = {task.split()[0]: run(lab, task) for task in tasks}
 
-    assert "test restore passed" in runs["backup"].out
+    assert runs["backup"].json()["drilled"]
     assert len({line.split()[0] for line in runs["health"].out.splitlines()}) == len(lab.nodes)
     assert len(runs["logs"].out.splitlines()) == 3 * len(lab.nodes)
 
-    runs["diagnose"] = drive.run(lab, "diagnose")
-    print(runs["diagnose"])
-    assert "is elected leader" in runs["diagnose"].out
+    runs["diagnose"] = drive.run(lab, "diagnose", "-o", "json")
+    assert runs["diagnose"].json()["timeline"], runs["diagnose"]  # it has found etcd's log
     watch_until_healthy(lab)
 
     assert (adopting.files(lab), processes(lab)) == before

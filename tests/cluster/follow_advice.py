@@ -14,6 +14,7 @@ import shlex
 import subprocess
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
+from typing import Any
 
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.features.lab.hosts import execute
@@ -62,7 +63,9 @@ LOCAL_PREFIXES = ("ssh-keygen -R ", "ssh ")
 PLACEHOLDER = re.compile(r"\b(?!INPUT|OUTPUT|ACCEPT|CONT)[A-Z]{2,}\b")
 LIMIT = 3
 """How many advised commands a repair may take."""
-_HOW_TO_CONFIRM = re.compile(r"to confirm, give (--confirm \S+(?: --allow \S+| --[a-z-]+)*)")
+_HOW_TO_CONFIRM = re.compile(r"--confirm [\w-]+(?: --allow [\w-]+| --[a-z-]+)*")
+_ASKS_TO_REPEAT = re.compile(r"\b(run|try)\b[^.;:]* (task|it|command) again\b|\b(rerun|retry)\b")
+"""No code or command marks this advice, so the pattern takes its usual wordings."""
 
 
 @dataclass(frozen=True)
@@ -96,6 +99,21 @@ class Transcript:
         return AssertionError("\n\n".join([why, *self.outputs]))
 
 
+def commands_in(text: str) -> list[str]:
+    """List what a message has in backticks."""
+    return re.findall(r"`([^`]+)`", text)
+
+
+def advice_with(status: Mapping[str, Any], code: str, *values: str) -> str:
+    """Return the advice in the JSON of `status` that has this code and all these values, such as a node or a path."""
+    coded = list(zip(status["advice_codes"], status["advice"], strict=True))
+    matching = [
+        line for its_code, line in coded if its_code == code and all(value in line for value in values)
+    ]
+    assert matching, f"no {code} with {values} in {coded}"
+    return matching[0]
+
+
 def follow(lab: Lab, *first: str, limit: int = LIMIT, **placeholder_values: object) -> list[str]:
     """Follow all advice, beginning with that of `status` or of a first command; return the commands that it took."""
     transcript = Transcript(lab, {name: str(value) for name, value in placeholder_values.items()})
@@ -117,7 +135,7 @@ def follow(lab: Lab, *first: str, limit: int = LIMIT, **placeholder_values: obje
 
 def _command_to_repeat(transcript: Transcript, message: Iterable[str]) -> Command | None:
     """Return the previous command if the message says to run the task again."""
-    again = any("run the task again" in line for line in message)
+    again = any(map(_ASKS_TO_REPEAT.search, message))
     return Command(transcript.commands[-1]) if again and transcript.commands else None
 
 
@@ -132,7 +150,7 @@ def next_command(message: Iterable[str], lab: Lab, done: Collection[str] = ()) -
 def _commands(message: Iterable[str], nodes: list[str]) -> Iterator[Command]:
     for line in message:
         host = re.search(rf"\b({'|'.join(map(re.escape, nodes))})\b", line)
-        for text in re.findall(r"`([^`]+)`", line):
+        for text in commands_in(line):
             first = text.split()[0]
             if first in TASKS or first in SHELL or text.startswith(LOCAL_PREFIXES):
                 yield Command(text, host[1] if host else "")
@@ -187,7 +205,7 @@ def run_and_confirm(lab: Lab, *words: str, env: Mapping[str, str] | None = None)
 def confirming_flags(done: drive.Done) -> list[str]:
     """Return the flags that a task without a terminal names in place of its question; none if it has not asked."""
     match = _HOW_TO_CONFIRM.search(done.err)
-    return match[1].split() if match and done.code in (exit_codes.USAGE, exit_codes.REFUSED) else []
+    return match[0].split() if match and done.code in (exit_codes.USAGE, exit_codes.REFUSED) else []
 
 
 def _run_locally(words: list[str]) -> list[str]:

@@ -9,7 +9,8 @@ from dataclasses import replace
 
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import each
-from tests.cluster import attached, preinstalled
+from tests.cluster import adopting, attached, preinstalled
+from tests.lab.fixture_types import NEWEST
 from tests.waiting import until
 
 from . import oracle
@@ -75,6 +76,10 @@ class HandMade:
         self.await_working()
         oracle.write_key(self)
         self.has_key = True
+
+    def create_attached(self, version=NEWEST, style="variables", changed=None):
+        self.create_working(version, style, changed)
+        adopting.attach(self.lab)
 
     def await_working(self):
         until(lambda: not oracle.ask(self).broken, lambda: oracle.ask(self), pause=0.2)
@@ -152,6 +157,17 @@ def remove_second_address(node):
 def plant(node, *words):
     """Run a program beside etcd, until the next wipe and for five minutes at most."""
     execute(node, PLANT, *(word.replace("$", "$$") for word in words))
+
+
+def plant_repeating(node, *words):
+    """Plant a command that runs twice a second."""
+    plant(node, "sh", "-c", 'while sleep 0.5; do "$@"; done', "sh", *words)
+
+
+def await_logged(node, text, times=1):
+    """Wait until the journal of etcd's unit has these words of etcd or systemd."""
+    count = 'journalctl -q -u etcd -o cat | grep -cF "$1"; :'
+    until(lambda: int(execute(node, count, text)) >= times, f"{text} on {node.name}", pause=0.3)
 
 
 def _occupy_port(node, port):
