@@ -4,14 +4,13 @@ A test breaks hosts with shell commands, checks what the tasks print, and then t
 A *drop-in* is a file that adds lines to etcd's systemd unit.
 """
 
-import re
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import each
 from tests import exit_codes
 from tests.cluster import drive, follow_advice, saved_cluster
+from tests.cluster.follow_advice import advice_with, commands_in
 from tests.waiting import until
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -19,6 +18,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 DROP_IN = "/etc/systemd/system/etcd.service.d/mine.conf"
 UNIT = "/etc/systemd/system/etcd.service"
 DB = "/var/lib/etcd/member/snap/db"
+OVERWRITE = f"dd if=/dev/urandom of={DB} bs=4k count=16 conv=notrunc status=none"
 RESTART = "systemctl daemon-reload; systemctl restart --no-block etcd"
 
 
@@ -36,15 +36,23 @@ def lab(lab3):
     each(lab3.nodes, lambda node: execute(node, "umount -l /var/lib/etcd 2>/dev/null; chmod 755 /opt"))
 
 
-def assert_reports(lab, *words, state=None, task="status"):
-    """Assert that one line of a task's output has all the words, and return the whole output.
+def status_of(lab, state):
+    """Return the JSON of `status`, which must have this state."""
+    status = drive.document(lab, "status")
+    assert status["state"] == state, status
+    return status
 
-    For `status`, also assert the `state` that it shows first.
-    """
+
+def assert_names(lab, task, *values):
+    """Assert that one line of a task's output has all these values, and return the run."""
     done = drive.run(lab, task)
-    assert task != "status" or done.out.startswith(f"{lab.name} is {state}"), str(done)
-    assert list(drive.lines_with(done.out + done.err, *words)), str(done)
-    return done.out + done.err
+    assert list(drive.lines_with(done.out + done.err, *values)), done
+    return done
+
+
+def failed_checks(lab, node):
+    rows = drive.ends(lab, exit_codes.FAILED, "check").json()["result"]
+    return " ".join(row["message"] for row in rows if (row["node"], row["result"]) == (node, "fail"))
 
 
 def follow_advice_to_health(lab, *first):
@@ -54,7 +62,7 @@ def follow_advice_to_health(lab, *first):
     """
     commands = follow_advice.follow(lab, *first)
     assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
-    assert_reports(lab, state="healthy")
+    status_of(lab, "healthy")
     return commands
 
 
@@ -63,31 +71,27 @@ def await_crash(node):
     until(lambda: execute(node, "systemctl show -P SubState etcd").strip() == "auto-restart", "a crash")
 
 
-def test_two_overwritten_databases_lead_to_recover(lab):
+# The first two pages of the database are its header. Damage behind them shows only in etcd's log.
+@pytest.mark.parametrize(
+    "damage",
+    [
+        pytest.param(OVERWRITE, id="header"),
+        pytest.param(f"systemctl stop etcd; {OVERWRITE} seek=2", id="pages"),
+    ],
+)
+def test_two_overwritten_databases_lead_to_recover(lab, damage):
     for node in lab.nodes[1:]:
-        execute(node, f"dd if=/dev/urandom of={DB} bs=4k count=16 conv=notrunc status=none; {RESTART}")
+        execute(node, f"{damage}; {RESTART}")
     each(lab.nodes[1:], await_crash)
-    assert "replace-node" not in assert_reports(lab, "n2", "damaged", state="down")
-    assert_reports(lab, "`recover", task="start")
-    assert follow_advice_to_health(lab) == ["recover"]
-
-
-# The first two pages of the database are its header, so `seek=2` leaves that intact.
-def test_damage_behind_a_valid_header_is_read_from_the_log(lab):
-    damage = f"dd if=/dev/urandom of={DB} bs=4k seek=2 count=16 conv=notrunc status=none"
-    for node in lab.nodes[1:]:
-        execute(node, f"systemctl stop etcd; {damage}; {RESTART}")
-    each(lab.nodes[1:], await_crash)
-    assert_reports(lab, "n3", "damaged", state="down")
+    status_of(lab, "down")
+    assert "replace-node" not in assert_names(lab, "status", "n2", "member/snap/db").out
+    assert_names(lab, "start", "`recover")
     assert follow_advice_to_health(lab) == ["recover"]
 
 
 def test_one_overwritten_database_leads_to_replace_node(lab):
-    execute(
-        lab.node("n2"),
-        f"systemctl stop etcd; dd if=/dev/zero of={DB} bs=4k count=16 conv=notrunc status=none",
-    )
-    assert_reports(lab, "n2", "damaged", state="degraded")
+    execute(lab.node("n2"), f"systemctl stop etcd; {OVERWRITE.replace('urandom', 'zero')}")
+    advice_with(status_of(lab, "degraded"), "needs-repair", "n2", DB)
     assert follow_advice_to_health(lab) == ["replace-node --name n2"]
 
 
@@ -96,10 +100,10 @@ def test_a_voter_without_a_host_is_seen_without_a_quorum(lab):
     add = f"etcdctl.sh member add n4 --peer-urls={peer_url} 2>/dev/null"  # etcd refuses while the peer connections are new
     execute(lab.node("n1"), f"for try in $(seq 20); do {add} && exit; sleep 1; done; exit 1")
     execute(lab.node("n3"), "systemctl stop etcd; rm -r /var/lib/etcd/member")
-    assert_reports(lab, peer_url, "not in the inventory", state="down")
-    assert_reports(lab, peer_url, task="members")
+    advice_with(status_of(lab, "down"), "not-in-inventory", peer_url)
+    assert_names(lab, "members", peer_url)
     for task in ("start", "plan"):
-        assert_reports(lab, "`recover", task=task)
+        assert_names(lab, task, "`recover")
     assert follow_advice_to_health(lab) == ["recover"]
 
 
@@ -107,10 +111,11 @@ def test_a_read_only_data_disk_is_named_with_its_remount(lab):
     bind = "mount --bind /var/lib/etcd /var/lib/etcd && mount -o remount,bind,ro /var/lib/etcd"
     execute(lab.node("n2"), f"systemctl stop etcd; {bind}; {RESTART}")
     await_crash(lab.node("n2"))
+    advice_with(status_of(lab, "degraded"), "needs-repair", "n2", "`sudo mount -o remount,rw /var/lib/etcd`")
     for task in ("status", "check", "start"):
-        output = assert_reports(lab, "n2", "/var/lib/etcd", "read-only", state="degraded", task=task)
-        assert "replace-node --name n2" in output
-        assert not re.search("another etcd|`paths`", output)
+        commands = assert_names(lab, task, "n2", "/var/lib/etcd", "remount").commands
+        assert "replace-node --name n2" in commands
+        assert not [command for command in commands if command.startswith(("paths", "ps "))]
     follow_advice_to_health(lab)
 
 
@@ -124,15 +129,16 @@ def test_few_inodes_are_a_warning_and_none_are_the_cause(lab):
 
     # Few inodes are left.
     execute(node, fill, "960")  # of the 1000 inodes
-    assert_reports(lab, "n2", "inodes", "df -i", state="healthy")
+    advice_with(status_of(lab, "healthy"), "few-inodes", "n2", "df -i")
 
     # None is left.
     # Without its preallocated log file, etcd needs a new inode to start.
     execute(node, "systemctl stop etcd; rm -f /var/lib/etcd/member/wal/*.tmp")
     execute(node, f"{fill}; {RESTART}", "1000")
     await_crash(node)
+    advice_with(status_of(lab, "degraded"), "needs-repair", "n2", "df -i")
     for task in ("status", "start"):
-        assert "df -h" not in assert_reports(lab, "n2", "no inodes", state="degraded", task=task)
+        assert "df -h" not in str(assert_names(lab, task, "n2", "df -i"))
 
     execute(node, "rm -r /var/lib/etcd/lost+found")
     follow_advice_to_health(lab, "start")
@@ -140,19 +146,19 @@ def test_few_inodes_are_a_warning_and_none_are_the_cause(lab):
 
 def test_a_memory_limit_is_named_with_its_file(lab):
     execute(lab.node("n2"), drop_in("MemoryMax=8M") + RESTART)
-    assert_reports(lab, "n2", "MemoryMax=8M", DROP_IN, state="degraded")
-    assert_reports(lab, "n2", "fail", "MemoryMax=8M", DROP_IN, task="check")
+    advice_with(status_of(lab, "degraded"), "needs-repair", "n2", "MemoryMax=8M", DROP_IN)
+    assert list(drive.lines_with(failed_checks(lab, "n2"), "MemoryMax=8M", DROP_IN))
     follow_advice_to_health(lab)
 
 
 # For each fault: the command that causes it, and what `status` must name.
 WOULD_NOT_START = {
-    "user deleted": ("userdel -f etcd 2>/dev/null", "user etcd"),
+    "user deleted": ("userdel -f etcd 2>/dev/null", "useradd"),
     "data given to root": (f"chown root: {DB}", DB),
     "key unreadable": ("chmod 600 /etc/etcd/pki/current/peer.key", "peer.key"),
     "binaries unreachable": ("chmod 700 /opt", "/opt"),
     "unit deleted": (f"rm {UNIT}", "etcd.service"),
-    "unit masked": (f"mv {UNIT} {UNIT}.old; systemctl mask etcd", "masked"),
+    "unit masked": (f"mv {UNIT} {UNIT}.old; systemctl mask etcd", "unmask"),
     "flag mistyped": (f"sed -i s/--listen-peer/--lisen-peer/ {UNIT}; systemctl daemon-reload", "--lisen-peer-urls"),
     "CA garbled": ("sed -i '3s/.*/garbage/' /etc/etcd/pki/current/peer-ca.crt", "peer-ca.crt"),
     "key garbled": ("echo garbage >/etc/etcd/pki/current/peer.key", "peer.key"),
@@ -167,7 +173,7 @@ def test_a_member_that_would_not_start_again_is_named_and_never_stopped(lab, fau
     command, culprit = WOULD_NOT_START[fault]
     before = drive.pids(lab)
     execute(lab.node("n2"), command)
-    assert_reports(lab, "n2", "would not start again", culprit, state="degraded")
+    advice_with(status_of(lab, "degraded"), "needs-repair", "n2", culprit)
     for words in (("restart", "-y"), ("stop", "--confirm", lab.name), ("may", "--node", "n2")):
         assert drive.run(lab, *words).code == exit_codes.REFUSED, words
     assert drive.pids(lab) == before
@@ -179,9 +185,8 @@ def test_a_running_member_that_lost_its_certificate_is_not_stopped(lab):
     """No new connection to the member works any more, but it still serves those that are open."""
     before = drive.pids(lab)
     execute(lab.node("n2"), "rm /etc/etcd/pki/current/server.crt")
-    refused = drive.run(lab, "stop", "--confirm", lab.name, "-o", "json")
-    assert refused.code == exit_codes.REFUSED, str(refused)
-    assert refused.json()["error_code"] == "needs-repair", str(refused)
+    refused = drive.ends(lab, exit_codes.REFUSED, "stop", "--confirm", lab.name)
+    assert refused.json()["error_code"] == "needs-repair", refused
     assert drive.run(lab, "may", "--act", "stop", "--node", "n2").code == exit_codes.REFUSED
     assert drive.pids(lab) == before
     follow_advice_to_health(lab)
@@ -190,7 +195,9 @@ def test_a_running_member_that_lost_its_certificate_is_not_stopped(lab):
 def test_members_without_binaries_are_reported_as_running(lab):
     before = drive.pids(lab)
     each(lab.nodes, lambda node: execute(node, "rm -rf /opt/etcd"))
-    assert "no quorum" not in assert_reports(lab, "n1 is running", "missing", "`deploy`", state="degraded")
+    status = status_of(lab, "degraded")
+    advice_with(status, "needs-repair", "n1", "`deploy`")
+    assert "no-quorum" not in status["advice_codes"]
     assert follow_advice_to_health(lab) == ["deploy"]
     assert drive.pids(lab) == before
 
@@ -209,20 +216,22 @@ def test_a_frozen_leader_is_called_frozen(lab):
     other = next(node for node in lab.nodes if node.name != leader)
     # A write succeeds once the others have elected a new leader.
     execute(other, "for try in $(seq 20); do etcdctl.sh put new leader 2>/dev/null && exit; done; exit 1")
-    assert_reports(lab, leader, "frozen", state="degraded")
+    advice_with(status_of(lab, "degraded"), "frozen", leader)
     follow_advice_to_health(lab)
 
 
 def test_a_masked_unit_is_called_masked(lab):
     execute(lab.node("n2"), f"systemctl stop etcd; mv {UNIT} {UNIT}.old; systemctl mask etcd")
-    assert "not installed" not in assert_reports(lab, "n2", "masked", state="degraded")
+    status = status_of(lab, "degraded")
+    advice_with(status, "needs-repair", "n2", "unmask")
+    assert "not-installed" not in status["advice_codes"]
     follow_advice_to_health(lab)
 
 
-def test_an_unknown_cause_is_called_unknown_and_its_line_is_quoted(lab):
+def test_the_line_of_an_unknown_cause_is_quoted(lab):
     execute(lab.node("n2"), drop_in("Environment=GOMEMLIMIT=plenty") + RESTART)
     await_crash(lab.node("n2"))
-    assert_reports(lab, "n2", "cause is not known", "GOMEMLIMIT", state="degraded")
+    advice_with(status_of(lab, "degraded"), "unhealthy", "n2", "GOMEMLIMIT")
 
 
 def test_a_cloned_host_is_called_a_copy_and_joins_once_blanked(lab_factory):
@@ -243,12 +252,14 @@ def test_a_cloned_host_is_called_a_copy_and_joins_once_blanked(lab_factory):
     )
     drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
 
-    for task in ("status", "check", "plan", "start", "add-node"):
-        output = assert_reports(lab, "n4", "is a copy of n1", state="healthy", task=task)
-        assert "put the old" not in output
-    # Two commands blank n4 and add it. `follow` then fails, because `status` advises against four voters.
-    with pytest.raises(AssertionError, match="add another node"):
-        follow_advice.follow(lab, limit=2)
+    status = status_of(lab, "healthy")
+    blank, join = commands_in(advice_with(status, "cloned-host", "n4", "n1"))
+    assert "wrong-name" not in status["advice_codes"]
+    for task in ("check", "plan", "start", "add-node"):
+        assert_names(lab, task, "n4", blank)
+    execute(lab.node("n4"), blank)
+    assert follow_advice.run_and_confirm(lab, *join.split()).code == 0
+    assert status_of(lab, "healthy")["advice_codes"] == ["even-voters"]
     assert drive.get(lab.node("n4"), "precious") == "kept"
 
 
@@ -265,14 +276,14 @@ def test_a_host_that_runs_a_copy_of_other_data_is_named_and_replaced(lab):
     copy_files(original, copy, "/var/lib/etcd")
     execute(copy, "timeout 60 systemctl start etcd")
 
-    stop_and_wait = "`sudo systemctl stop etcd` on n2, then wait until n3 is healthy"
-    assert_reports(lab, "n2 runs a copy of n3's data", "`backup`", stop_and_wait, state="degraded")
+    advice = advice_with(status_of(lab, "degraded"), "wrong-data", "n2", "n3")
+    assert commands_in(advice)[:3] == ["backup", "sudo systemctl stop etcd", "replace-node --name n2"]
     execute(original, "systemctl start --no-block etcd")
     for task in ("status", "members", "check", "plan", "restart"):
-        done = drive.run(lab, task)
-        assert "runs a copy of n3's data" in done.out + done.err, str(done)
-        assert "not in the inventory" not in done.out + done.err, str(done)
-        assert "replace-node --name n3" not in done.out + done.err, str(done)
+        done = drive.run(lab, task, "-o", "json")
+        assert "replace-node --name n2" in done.commands, done
+        assert "replace-node --name n3" not in done.commands, done
+        assert "not-in-inventory" not in done.codes, done
 
     # Follow the advice.
     drive.must(lab, "backup")
@@ -305,15 +316,14 @@ def test_copied_certificates_are_one_cause_with_one_command(lab, then):
     for node in lab.nodes[1:]:
         copy_files(lab.node("n1"), node, f"{drive.PKI}/")
         execute(node, then)
-    (advice,) = drive.document(lab, "status")["advice"]
-    assert advice.startswith("n2 has n1's certificates and n3 has n1's certificates")
-    # Neither "another machine" nor "Another machine".
-    assert "nother machine" not in assert_reports(lab, "fail", "n1's certificates", task="check")
+    assert drive.document(lab, "status")["advice_codes"] == ["wrong-certificate"]
+    for node in ("n2", "n3"):
+        assert set(commands_in(failed_checks(lab, node))) == {"rotate-certs"}
     assert follow_advice_to_health(lab) == ["rotate-certs"]
 
 
 @pytest.mark.parametrize("rule", ["DROP", "REJECT"])
 def test_a_client_port_that_no_other_host_reaches_is_a_warning(lab, rule):
     each(lab.nodes, lambda node: execute(node, f"iptables -A INPUT ! -i lo -p tcp --dport 2379 -j {rule}"))
-    assert_reports(lab, "no other host", "port 2379 of n1, n2, n3", state="healthy")
+    advice_with(status_of(lab, "healthy"), "client-port-closed", "2379", "n1", "n2", "n3")
     follow_advice_to_health(lab)

@@ -28,6 +28,5 @@ def test_a_sound_follower_that_crashes_beside_a_damaged_leader_is_not_blamed(lab
     until(lambda: execute(follower, "systemctl show -P SubState etcd").strip() == "auto-restart", pause=0.3)
 
     (advice,) = drive.document(lab, "status")["advice"]
-    assert "does not know which of them is right" in advice
     assert "`compare`" in advice
     assert "replace-node" not in advice

@@ -10,8 +10,9 @@ import pytest
 from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, attached, drive, follow_advice
+from tests.cluster.follow_advice import advice_with
 from tests.matrix.mistakes import oracle
-from tests.matrix.mistakes.hand_made import hand_made
+from tests.matrix.mistakes.hand_made import await_logged, hand_made
 from tests.matrix.mistakes.setups import DATA
 from tests.matrix.mistakes.styles import VARIABLES
 from tests.waiting import until
@@ -31,41 +32,32 @@ def cluster(lab_factory, release):
         yield cluster
 
 
-def advice(lab):
-    """Return what `status` advises, which must give up no data."""
-    lines = drive.run(lab, "status", "-o", "json").json()["advice"]
-    print(*lines, "", sep="\n")  # shown if the test then fails
-    text = " ".join(lines)
-    assert not re.search("`(replace-node|recover|restore)|has no data", text)
-    return text
-
-
-def await_logged(node, text):
-    until(lambda: text in execute(node, "journalctl -q -u etcd"), f"`{text}` on {node.name}", pause=0.3)
+def status(lab):
+    """Return the JSON of `status`, whose advice must give up no data."""
+    report = drive.document(lab, "status")
+    assert not re.search("`(replace-node|recover|restore)", " ".join(report["advice"])), report
+    return report
 
 
 def test_an_added_wal_dir_is_taken_back(cluster):
-    cluster.create_working(VERSION, "variables")
-    adopting.attach(cluster.lab)
+    cluster.create_attached(VERSION, "variables")
     n3 = cluster.lab.node("n3")
     working = cluster.working["n3"]
     execute(n3, MAKE_WAL_PARENT)
-    problem = f"its log lies in {DATA}/member/wal, but ETCD_WAL_DIR in {VARIABLES} leads to {WAL}"
+    values = (f"{DATA}/member/wal", "ETCD_WAL_DIR", VARIABLES, WAL)
 
     cluster.restart({"n3": working.with_settings({"wal-dir": WAL})})
-    await_logged(n3, "already been bootstrapped")
-    assert problem in advice(cluster.lab)
+    await_logged(n3, "already been bootstrapped")  # etcd's words
+    advice_with(status(cluster.lab), "needs-repair", *values)
 
     cluster.restart({"n3": working.with_settings({"wal-dir": WAL, "initial-cluster-state": "existing"})})
     await_logged(n3, "tocommit")
-    text = advice(cluster.lab)
-    assert f"{problem}, where etcd has begun a new one" in text
-    assert f"take back ETCD_WAL_DIR in {VARIABLES}" in text
+    advice_with(status(cluster.lab), "needs-repair", *values)
     attached.run(cluster.lab, "replace-node --name n3 -y", code=exit_codes.REFUSED)
 
     execute(n3, "systemctl stop etcd")
     cluster.edit({"n3": working})
-    assert "`start`" in advice(cluster.lab)  # the panic was about the other log
+    assert "`start`" in str(status(cluster.lab)["advice"])  # the panic was about the other log
     attached.run_advised(cluster.lab, "start")
     cluster.await_working()
 
@@ -84,20 +76,19 @@ def test_a_voter_that_has_never_joined_is_started(cluster):
     execute(n2, "systemctl daemon-reload; journalctl -q --sync; journalctl -q --rotate --vacuum-time=1us")
     assert adopting.inspect_hosts(cluster.lab, nodes=[n1, n2], task="attach").code == 0
 
-    text = advice(cluster.lab)
-    assert "n2 is in the member list, but has never joined" in text
-    assert f"set ETCD_INITIAL_CLUSTER_STATE in {VARIABLES} to existing" in text
+    report = status(cluster.lab)
+    advice_with(report, "never-started", "n2", "ETCD_INITIAL_CLUSTER_STATE", VARIABLES, "existing")
+    assert "data-lost" not in report["advice_codes"]
     cluster.edit({"n2": joining.with_settings({"initial-cluster-state": "existing"})})
-    execute(n2, follow_advice.next_command([advice(cluster.lab)], cluster.lab).text)
+    execute(n2, follow_advice.next_command(status(cluster.lab)["advice"], cluster.lab).text)
     assert "kept" in oracle.etcdctl(cluster, "get", oracle.KEY)
 
 
 def test_the_leader_tells_of_a_snapshot_and_a_stopped_member_of_nospace(cluster):
     settings = EARLY_SNAPSHOTS | {"quota-backend-bytes": 1 << 17}
-    cluster.create_working(
+    cluster.create_attached(
         VERSION, "variables", {name: each.with_settings(settings) for name, each in cluster.working.items()}
     )
-    adopting.attach(cluster.lab)
     n1, n2, n3 = cluster.lab.nodes
     execute(n3, f"systemctl stop etcd; {CLOSE_PEER_PORT}", "-A")
     for _ in range(15):
@@ -105,21 +96,16 @@ def test_the_leader_tells_of_a_snapshot_and_a_stopped_member_of_nospace(cluster)
     execute(n3, "systemctl start --no-block etcd")
     failure = "failed to send database snapshot"
     until(lambda: any(failure in execute(node, "journalctl -qu etcd") for node in (n1, n2)), failure)
-    screen = drive.run(cluster.lab, "status").out
-    assert re.search(f"leader says .*{failure}", screen), screen
+    assert failure in drive.run(cluster.lab, "status").out
     execute(n3, CLOSE_PEER_PORT, "-D")
     cluster.await_working()
 
-    put = (
-        *oracle.etcdctl_words(oracle.advertised_url(cluster, "n1"), seconds=5),
-        "put",
-        "big",
-        "x" * 100_000,
-    )
+    etcdctl = oracle.etcdctl_words(oracle.advertised_url(cluster, "n1"), seconds=5)
+    put = (*etcdctl, "put", "big", "x" * 100_000)
     until(lambda: "space exceeded" in execute(cluster.client, '"$@" 2>&1; :', *put), "the alarm")
     for node in cluster.lab.nodes:
         execute(node, "systemctl stop etcd")
-    assert re.search("the database of n1.* has the alarm NOSPACE.*`alarms.resolve`", advice(cluster.lab))
+    advice_with(status(cluster.lab), "alarm", "n1", "NOSPACE", "`alarms.resolve`")
 
 
 @pytest.mark.preinstalled
@@ -133,7 +119,7 @@ def test_on_our_own_cluster_neither_a_stray_etcd_nor_a_wal_dir_costs_a_member(la
     edit = 'sed -i "$1" /etc/systemd/system/etcd.service; systemctl daemon-reload'
     execute(n3, f"{MAKE_WAL_PARENT}; {edit}; systemctl restart --no-block etcd", with_wal_dir)
     await_logged(n3, "tocommit")
-    assert f"but its data is in {DATA}" in advice(lab)
+    advice_with(status(lab), "needs-repair", "n3", WAL, DATA)
     assert follow_advice.follow(lab) == ["deploy"]
 
     drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
@@ -141,15 +127,13 @@ def test_on_our_own_cluster_neither_a_stray_etcd_nor_a_wal_dir_costs_a_member(la
     until(
         lambda: execute(n4, "ss -Hltn 'sport = :2379'; :") and execute(n4, f"ls {DATA}/member/wal; :"), "etcd"
     )
-    assert "from another installation" in advice(lab)
-    refusal = drive.run(lab, "add-node", "--name", "n4", "-y")
-    assert refusal.code == exit_codes.REFUSED, refusal
-    assert "stop and disable it" in " ".join(refusal.err.split())
-    assert not re.search("cannot be reached|replace-node|restore", refusal.err)
+    advice_with(status(lab), "not-ours", "n4", DATA)
+    refusal = drive.ends(lab, exit_codes.REFUSED, "add-node", "--name", "n4", "-y")
+    assert refusal.json()["host_codes"] == {"n4": "not-ours"}
+    assert not re.search("replace-node|restore", refusal.err)
 
     execute(n4, "systemctl stop stray")
-    assert "`add-node --name n4`" in advice(lab)
-    refusal = drive.run(lab, "add-node", "--name", "n4", "-y")
-    assert refusal.code == exit_codes.REFUSED, refusal
-    assert "not part of this cluster" in " ".join(refusal.err.split())
+    advice_with(status(lab), "not-a-member", "`add-node --name n4`")
+    refusal = drive.ends(lab, exit_codes.REFUSED, "add-node", "--name", "n4", "-y")
+    assert refusal.json()["host_codes"] == {"n4": "unknown-data"}
     execute(n4, f"rm -r {DATA}")

@@ -49,5 +49,5 @@ def test_a_member_fails_during_a_killed_restore_and_is_started_while_a_host_is_o
     faults.power_off(n3)
     drive.shorten_connect_timeout(lab3)
     started = drive.must(lab3, "start", "-y")
-    # `start` has repaired n1, so "n1 is down" may appear only as a note of the plan, and not in the result.
-    assert [line.partition(":")[0] for line in drive.lines_with(started.err, "n1 is down")] == ["note"]
+    # `start` has repaired n1, so only its plan may tell of the fault, and not the result.
+    assert len(list(drive.lines_with(started.out + started.err, "n1", KEY))) == 1, started

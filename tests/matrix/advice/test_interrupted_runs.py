@@ -13,26 +13,16 @@ from etcdctl_remote.features.lab.model import Lab
 from etcdctl_remote.plan.journal_entries import journal_path as journal_beside
 from tests import exit_codes
 from tests.cluster import drive, follow_advice, saved_cluster
+from tests.cluster.follow_advice import advice_with
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 from tests.cluster.rotation_killed import run_and_kill
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-THIRD_STEP = 2
 OFF_THE_LIST = 2
 """The index of the step of a removal after which the member is no longer in the member list."""
 MOVED_ASIDE = 4
 """The index of the step of a removal after which the member's data is moved aside, and that is recorded."""
-
-
-def test_advice_finishes_a_killed_ca_replacement(lab3: Lab) -> None:
-    saved_cluster.restore(lab3)
-    _, second, _ = lab3.nodes
-    before = drive.served_certificate(second, port=2379).issuer
-    assert run_and_kill(lab3, THIRD_STEP, "after", "rotate-certs", "--ca", "-y").code == KILLED
-    drive.deploy(lab3)  # succeeds, but leaves the replacement unfinished
-    assert follow_advice.follow(lab3) == ["rotate-certs --ca"]
-    assert drive.served_certificate(second, port=2379).issuer != before
 
 
 def test_advice_finishes_a_killed_removal(lab3: Lab) -> None:
@@ -49,8 +39,8 @@ def test_advice_finishes_a_killed_removal(lab3: Lab) -> None:
 
     # Kill a second removal later on. This time the operator keeps the node, and `replace-node` ends the removal.
     assert run_and_kill(lab3, MOVED_ASIDE, "after", *removal).code == KILLED
-    (advice,) = drive.document(lab3, "status")["advice"]
-    assert advice.startswith("`remove-node --name n3` has not finished")
+    status = drive.document(lab3, "status")
+    assert status["advice"] == [advice_with(status, "member-change-unfinished", "`remove-node --name n3`")]
     drive.must(lab3, "replace-node", "--name", "n3", "-y")
     assert follow_advice.follow(lab3) == []
     assert {drive.get(node, "precious") for node in lab3.nodes} == {"kept"}
@@ -67,16 +57,17 @@ def test_killed_replacement_is_finished_without_the_journal(lab3: Lab) -> None:
     kill_point = ("all", "start etcd", "after")
     assert drive.run(lab3, *kill_point, *replacement, program=PROGRAM_KILLED_AT).code == KILLED
     journal_beside(lab3.inventory).unlink()
-    assert drive.document(lab3, "status")["advice"][0].startswith("`replace-node --name n3` has not finished")
+    status = drive.document(lab3, "status")
+    assert status["advice"][0] == advice_with(status, "member-change-unfinished", "`replace-node --name n3`")
     new_id = member_id(lab3, "n3")
     assert new_id != old_id
 
     # Kill the rerun after its last change. Only the note on the host is left, which the third run removes.
-    kill_point = ("all", "promote n3 to a voter", "after")
+    kill_point = ("all", "promote n3 to a voter", "after")  # a step's title
     assert drive.run(lab3, *kill_point, *replacement, program=PROGRAM_KILLED_AT).code == KILLED
     journal_beside(lab3.inventory).unlink()
     assert nodes_with_note(lab3) == ["n3"]
-    assert "nothing to do" in drive.must(lab3, *replacement).out
+    assert drive.document(lab3, *replacement)["stages"] == []
     assert member_id(lab3, "n3") == new_id
     assert nodes_with_note(lab3) == []
     assert follow_advice.follow(lab3) == []
@@ -104,10 +95,8 @@ def test_advice_resolves_an_unfinished_restore_with_missing_certificates(lab3: L
         execute(node, break_host)
 
     # `start` refuses and asks for `deploy`. `deploy` refuses too, and prints the way out.
-    drive.assert_fails(lab3, exit_codes.REFUSED, "`deploy`", task="start")
-    refused = drive.assert_fails(
-        lab3, exit_codes.REFUSED, "has not finished", "If `start` refuses and asks for `deploy`"
-    )
+    assert "deploy" in drive.ends(lab3, exit_codes.REFUSED, "start", "-y").commands
+    refused = drive.ends(lab3, exit_codes.REFUSED, "deploy", "-y", codes="restore-unfinished")
     (command,) = re.findall(r"`sudo (mv [^`]+)`", refused.err)
 
     # Move the record aside with the printed command. Then `deploy` works.

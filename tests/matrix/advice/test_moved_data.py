@@ -29,8 +29,8 @@ def lab(lab3: Lab) -> Lab:
 
 def move_data(lab: Lab, node: LabNode, old: str = DATA, new: str = SSD) -> None:
     """Move a node's data with the commands from the manual, and start its member."""
-    page = (drive.ROOT / "docs/files.md").read_text("utf-8").partition("### Move the data to another disk")[2]
-    steps = re.findall(r"```sh\n(.*?)```", page, re.S)[0]
+    page = (drive.ROOT / "docs/files.md").read_text("utf-8")
+    steps = next(block for block in re.findall(r"```sh\n(.*?)```", page, re.S) if SSD in block)
     execute(node, "mkdir -p /mnt/ssd; set -e\n" + steps.replace(DATA, old).replace(SSD, new))
     drive.must(lab, "start", "-y")
 
@@ -49,9 +49,8 @@ def assert_healthy(lab: Lab, *moved: LabNode, value: str = "kept") -> None:
 
 
 def assert_survives_every_task(lab: Lab, *moved: LabNode) -> None:
-    checked = drive.must(lab, "check").out
-    # The check `data` passes on all three nodes.
-    assert len(re.findall(r"^n\d +data +pass", checked, re.M | re.I)) == 3, checked
+    checks = drive.document(lab, "check")["result"]
+    assert [row["result"] for row in checks if row["check"] == "data"] == ["pass"] * 3
     run_confirmed(lab, "restart", "--node", "n2")
 
     # Restore, and undo that.
@@ -112,9 +111,8 @@ def test_a_link_to_a_missing_disk_never_gets_an_empty_member(lab: Lab) -> None:
     drive.must(lab, "backup")
     execute(n2, "systemctl stop etcd; mv /mnt/ssd /mnt/away; mkdir /mnt/ssd")
     for task in (("deploy",), ("restore", "--from", "latest"), ("replace-node", "--name", "n2")):
-        done = drive.run(lab, *task, "-y", "--confirm", lab.name)
-        assert done.code == exit_codes.REFUSED, done
-        drive.assert_line(done, "n2", f"{DATA} is a symbolic link to {SSD}", "mount")
+        done = drive.ends(lab, exit_codes.REFUSED, *task, "-y", "--confirm", lab.name)
+        drive.assert_line(done, "n2", SSD, f"`sudo rm {DATA}`")
     drive.run(lab, "start", "-y")
     execute(n2, "systemctl start etcd || true")
     assert drive.pids(lab)["n2"] == 0  # etcd does not run
@@ -158,9 +156,9 @@ def test_a_directory_without_the_data_or_with_a_copy_is_refused(lab: Lab) -> Non
     drive.put(n1, "precious", "later")
     drive.edit(lab, paths=f"{{data: {SSD}}}")
     before = drive.pids(lab)
-    done = drive.assert_fails(lab, exit_codes.REFUSED)
+    hosts = drive.ends(lab, exit_codes.REFUSED, "deploy", "-y").json()["hosts"]
     for name in ("n1", "n3"):
-        drive.assert_line(done, name, "change the inventory back", "Move the data to another disk")
+        assert DATA in hosts[name]  # where its data still is
     assert drive.pids(lab) == before
     follow_advice.follow(lab)
     assert_healthy(lab, *lab.nodes, value="later")
@@ -218,6 +216,6 @@ def test_other_files_beside_linked_data_are_never_touched(lab: Lab) -> None:
     n2 = lab.node("n2")
     move_data(lab, n2)
     execute(n2, f"mkdir {SSD}/postgres && chown root: {SSD} && chmod 777 {SSD}")
-    drive.assert_fails(lab, exit_codes.REFUSED, "n2", "not only etcd's")
+    assert SSD in drive.ends(lab, exit_codes.REFUSED, "deploy", "-y").json()["hosts"]["n2"]
     run_confirmed(lab, "destroy", "--delete-data")
     assert execute(n2, f"ls -A {SSD}; stat -c %a {SSD}").split() == ["postgres", "777"]

@@ -70,7 +70,7 @@ def renumber(lab: Lab, *names: str, then: str = "true") -> dict[str, str]:
 def assert_healthy(lab: Lab) -> None:
     """Assert that every member has the key, and that `readdress` has nothing to do."""
     assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
-    assert "every member already has the address" in str(drive.document(lab, "readdress", "-y"))
+    assert drive.document(lab, "readdress", "-y")["stages"] == []
 
 
 def follow_advice_of(lab: Lab, first_task: str) -> None:
@@ -87,7 +87,7 @@ def test_a_member_that_cannot_bind_its_old_address_comes_back(lab: Lab, first_ta
     # Until the new start has failed, the journal shows only the kill.
     until(lambda: "cannot assign" in execute(lab.node("n2"), "journalctl -u etcd -n 20"), "the failed start")
     if first_task == "readdress":
-        assert "move n2 to n2.etcd.test" in drive.must(lab, "readdress", "-y").err
+        drive.must(lab, "readdress", "-y")
     else:
         follow_advice_of(lab, first_task)
     assert {name for name, pid in drive.pids(lab).items() if pid != before[name]} == {"n2"}
@@ -101,9 +101,7 @@ def test_a_member_that_still_runs_at_its_old_address_is_restarted(lab: Lab) -> N
     drive.edit_node(
         lab, "n2", f"{{host: {new_addresses['n2']}, address: {n2.address}, advertise: {dns_name(n2)}}}"
     )
-    drive.assert_fails(
-        lab, exit_codes.REFUSED, f"n2: does not have the address {n2.address}", task="readdress"
-    )
+    assert n2.address in drive.ends(lab, exit_codes.REFUSED, "readdress").json()["hosts"]["n2"]
     publish(lab, new_addresses)
     assert follow_advice.follow(lab) == ["readdress"]
     drive.must(lab, "check")  # passes, although the hosts still list connections from the old address

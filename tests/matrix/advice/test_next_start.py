@@ -44,7 +44,7 @@ SOURCES = (
     (script_to_write(DROP_IN, "EnvironmentFile=-/etc/default/%p") + f"echo {FORCE} >/etc/default/etcd", "/etc/default/etcd"),
     (OWN_COMMAND + f"sed -i 's/--name=n2/--name other/' {DROP_IN}\n" + RELOAD, "--name=other"),
     (script_to_write(DROP_IN, "Environment=ETCD_CONFIG_FILE=/etc/mine.yml") + RELOAD, "/etc/mine.yml"),
-    (f"systemctl set-environment {FORCE}", "systemd's environment"),
+    (f"systemctl set-environment {FORCE}", "unset-environment"),
     (script_to_write(MANAGER, f"DefaultEnvironment={FORCE}", section="Manager") + RELOAD, MANAGER),
     (f"cp -a /var/lib/etcd /srv/old; sed -i 's#--data-dir=[^ ]*#--data-dir=/srv/old#' {UNIT}", "--data-dir=/srv/old"),
 )  # fmt: skip
@@ -138,7 +138,9 @@ def test_a_cluster_whose_members_were_ejected_is_degraded(lab):
     # n2 starts once with force-new-cluster, which removes the other members, and they exit.
     execute(lab.node("n2"), FORCE_IN_DROP_IN + RELOAD + f"systemctl restart etcd; rm {DROP_IN}\n" + RELOAD)
     until(lambda: len([pid for pid in drive.pids(lab).values() if pid]) == 1, pause=0.5)
-    assert drive.must(lab, "status").out.startswith(f"{lab.name} is degraded: see n1, n3")
+    status = drive.document(lab, "status")
+    assert status["state"] == "degraded"
+    assert {node for finding in status["findings"] for node in finding["nodes"]} == {"n1", "n3"}
 
 
 def test_a_first_deploy_refuses_a_setting_that_an_earlier_cluster_has_left(lab3):

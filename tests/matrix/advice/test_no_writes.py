@@ -4,13 +4,12 @@ The database records the index of the last log entry that it has applied, and et
 If the log is cut short, new writes get such indexes. The tests cut the log, or raise the recorded index.
 """
 
-import re
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, drive, follow_advice, installers
+from tests.cluster.follow_advice import commands_in
 from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
@@ -51,22 +50,23 @@ def run_advised(lab, command):
     assert done.code == 0, done
 
 
-def advised_commands(lab, state, cause, node="n1"):
+def advised_commands(lab, state, cause=BROKEN_LOG, node="n1"):
     """Assert that `health`, `diagnose` and `status` name the cause. Return the commands that `status` prints for it."""
     endpoints = run(lab, "health -o json", code=exit_codes.FAILED).json()["endpoints"]
     (unhealthy,) = (endpoint for endpoint in endpoints if not endpoint["healthy"])
     assert (unhealthy["node"], unhealthy["error_code"]) == (node, "no-writes")
     assert cause in unhealthy["error"]
-    assert cause in run(lab, "diagnose", code=exit_codes.FAILED).out
+    findings = run(lab, "diagnose -o json", code=exit_codes.FAILED).json()["findings"]
+    assert any(cause in finding["evidence"] for finding in findings if finding["code"] == "no-writes")
     status = run(lab, "status -o json").json()
     assert (status["state"], status["advice_codes"][0]) == (state, "no-writes")
     assert cause in status["advice"][0]
-    return re.findall("`(.+?)`", status["advice"][0])
+    return commands_in(status["advice"][0])
 
 
 def restore_by_name(lab, backup_command, restore_command):
     """Run two advised commands. The first prints the backup's name, and the second has NAME in its place."""
-    name = run(lab, backup_command, code=exit_codes.FAILED).out.partition(":")[0]
+    name = run(lab, f"{backup_command} -o json", code=exit_codes.FAILED).json()["name"]
     run_advised(lab, restore_command.replace("NAME", name))
 
 
@@ -88,7 +88,7 @@ def test_the_only_member_with_a_cut_log_is_restored_from_its_own_backup(lab_fact
     execute(node, FILL, "etcdctl.sh")
     execute(node, configure_sshd)
     execute(node, CUT_LOG)
-    for command in advised_commands(lab, state="down", cause=BROKEN_LOG):
+    for command in advised_commands(lab, state="down"):
         run_advised(lab, command)
     assert_repaired(lab, node, "etcdctl.sh")
 
@@ -99,8 +99,8 @@ def test_a_cut_log_is_named_where_etcd_3_6_never_becomes_ready(lab_factory):
     drive.deploy(lab)
     execute(node, FILL, "etcdctl.sh")
     execute(node, CUT_LOG, "--no-block")
-    until(lambda: "failed to publish" in execute(node, "journalctl -u etcd -n 20"), pause=1.0)
-    restore_by_name(lab, *advised_commands(lab, state="down", cause=BROKEN_LOG))
+    until(lambda: "failed to publish" in execute(node, "journalctl -u etcd -n 20"), pause=1.0)  # etcd's words
+    restore_by_name(lab, *advised_commands(lab, state="down"))
     assert_repaired(lab, node, "etcdctl.sh")
 
 
@@ -109,10 +109,9 @@ def test_one_of_three_that_skips_writes_is_replaced(lab_factory):
     drive.deploy(lab)
     execute(lab.node("n2"), RAISE_INDEX)
     execute(lab.node("n1"), FILL, "etcdctl.sh")
-    (replace_node,) = advised_commands(
-        lab, state="degraded", cause="its database is ahead of its log", node="n2"
-    )
-    run_advised(lab, replace_node)
+    # No log was cut, so the cause has no file to name.
+    assert advised_commands(lab, state="degraded", cause="", node="n2") == ["replace-node --name n2"]
+    run_advised(lab, "replace-node --name n2")
     assert_repaired(lab, lab.node("n2"), "etcdctl.sh")
 
 
@@ -124,7 +123,7 @@ def test_an_attached_member_with_a_cut_log_is_restored_without_forwarding(lab_fa
         execute(node, NO_FORWARDING)
         adopting.attach(lab)
         execute(node, CUT_LOG)
-        for command in advised_commands(lab, state="down", cause=BROKEN_LOG):
+        for command in advised_commands(lab, state="down"):
             run_advised(lab, command)
         assert_repaired(lab, node, "etcdctl")
 
@@ -138,5 +137,5 @@ def test_a_cut_log_is_named_where_the_login_by_password_times_out(lab_factory, t
         execute(node, FILL, "etcdctl")
         execute(node, "etcdctl user add root:secret && etcdctl auth enable")
         execute(node, CUT_LOG)
-        restore_by_name(lab, *advised_commands(lab, state="unknown", cause=BROKEN_LOG))
+        restore_by_name(lab, *advised_commands(lab, state="unknown"))
         assert_repaired(lab, node, "etcdctl --user root:secret")

@@ -43,10 +43,9 @@ def run_elsewhere(lab, **edits):
 def assert_reported(lab, *names):
     status = drive.document(lab, "status")
     assert status["state"] == "degraded", status
-    assert [line.partition("; ")[0] for line in status["advice"]] == [
-        f"{name} runs with its data in {OTHER}, but the inventory says {DATA}, where the data is out of date"
-        for name in names
-    ]
+    assert status["advice_codes"] == ["wrong-data"] * len(names), status
+    for name in names:
+        follow_advice.advice_with(status, "wrong-data", name, OTHER, DATA)
 
 
 def assert_has_all_keys(lab):
@@ -61,9 +60,7 @@ def test_status_reports_the_other_directory_and_its_advice_loses_nothing(lab):
     run_elsewhere(lab, n1=EDIT_UNIT, n2=ADD_DROP_IN, n3=EDIT_UNIT)
     execute(lab.node("n3"), UNDO)
     assert_reported(lab, "n1", "n2", "n3")
-    refused = drive.run(lab, "restart", "--node", "n3", "-y")
-    assert refused.code == exit_codes.REFUSED, refused
-    drive.assert_line(refused, "n3", f"runs with its data in {OTHER}")
+    drive.assert_line(drive.ends(lab, exit_codes.REFUSED, "restart", "--node", "n3", "-y"), "n3", OTHER)
     commands = follow_advice.follow(lab, limit=4)
     assert [command for command in commands if DROP_IN not in command] == [
         f"replace-node --name {node.name}" for node in lab.nodes
@@ -85,16 +82,15 @@ def test_a_directory_that_status_has_seen_is_the_best_copy_after_the_edit_is_und
         execute(lab.node(name), f"systemctl stop etcd; rm -r {DATA}/member")
     execute(lab.node("n1"), f"{UNDO}; {afterwards}")
 
-    refused = drive.run(lab, "recover", "--confirm", lab.name)
-    assert refused.code == exit_codes.REFUSED, refused
-    drive.assert_line(refused, "n1:srv-etcd (revision 51) is newer than the data of every member")
-    drive.assert_line(refused, "`restore --from n1:srv-etcd`")
+    refused = drive.ends(lab, exit_codes.REFUSED, "recover", "--confirm", lab.name, codes="newer-data")
+    assert "51" in refused.json()["error"]  # the revision
+    assert "restore --from n1:srv-etcd" in refused.commands
     assert follow_advice.follow(lab) == ["restore --from n1:srv-etcd"]
     assert_has_all_keys(lab)
 
     # The restore has moved the older data aside, so the directory is not empty without its member.
     execute(lab.node("n1"), f"systemctl stop etcd; rm -r {DATA}/member")
-    assert f"keep the moved-aside data in {DATA}/moved-aside." in drive.must(lab, "status").out
+    assert f"{DATA}/moved-aside." in drive.must(lab, "status").out
 
 
 def test_members_that_all_stopped_in_the_other_directory_are_not_started_with_their_older_data(lab):
