@@ -13,6 +13,7 @@ import yaml
 from etcdctl_remote.features.lab import releases
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import each
+from tests import exit_codes
 from tests.cluster import adopting, declared_clients, drive, installers
 from tests.cluster.installers import INSTALLERS, installed_cluster
 from tests.waiting import until
@@ -49,9 +50,9 @@ def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeyp
             installers.etcdctl(node, installer, *words)
 
         # The inspection needs the right password.
-        assert "password of etcd's root user is required" in adopting.inspect_hosts(lab).err
+        assert "--root-password" in adopting.inspect_hosts(lab).err
         monkeypatch.setenv("ROOT_PASSWORD", "wrong")
-        assert "does not accept that password" in adopting.inspect_hosts(lab, *PASSWORD_FLAG).err
+        assert adopting.inspect_hosts(lab, *PASSWORD_FLAG).code == exit_codes.USAGE
         monkeypatch.setenv("ROOT_PASSWORD", "se:c ret")
         assert adopting.inspect_hosts(lab, *PASSWORD_FLAG).code == 0
 
@@ -114,9 +115,9 @@ def test_recover_sees_the_lost_quorum_although_nobody_can_log_in(lab_factory, tm
 
         def error_of_the_survivor():
             members = drive.run(lab, "status", "-o", "json").json()["members"]
-            return next(member["error"] for member in members if member["node"] == survivor.name)
+            return next(member["error_code"] for member in members if member["node"] == survivor.name)
 
-        until(lambda: "has no leader" in error_of_the_survivor(), "the survivor's state", pause=1.0)
+        until(lambda: error_of_the_survivor() == "no-leader", "the survivor's state", pause=1.0)
         if task == "attach":  # list only the survivor, so that only its data shows the other members
             nodes = yaml.safe_load(lab.inventory.read_text())["nodes"]
             adopting.edit(

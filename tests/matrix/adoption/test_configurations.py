@@ -20,16 +20,15 @@ from tests.cluster.installers import installed_cluster
 
 pytestmark = pytest.mark.cluster
 
-# For each configuration, a part of the notes that `adopt` must print about it. The others have the note on `Nice`.
+# For each configuration, values that one line of `adopt` must tell of. The others have the note on `Nice`.
 NOTES = {
-    "kubespray": "left out: experimental-initial-corrupt-check",
-    "hard-way": "only etcdutl was needed",
-    "kubeasz": "OOMScoreAdjust from -999 to -900",
-    "opsnull": "where the log stays",
-    "kubekey": "left out: enable-v2",
-    "binary-kubernetes": "left out: debug, auto-tls, peer-auto-tls",
-    "autobase": "Nice from -20 to -10",
-    "githubixx": "give /opt/etcd to root",
+    "kubespray": ("experimental-initial-corrupt-check",),
+    "hard-way": ("etcdutl",),
+    "kubeasz": ("OOMScoreAdjust", "-999", "-900"),
+    "opsnull": ("/data/k8s/etcd/wal/wal",),
+    "kubekey": ("enable-v2",),
+    "binary-kubernetes": ("debug", "auto-tls", "peer-auto-tls"),
+    "autobase": ("Nice", "-20", "-10"),
 }
 
 
@@ -47,7 +46,9 @@ def test_a_configuration_is_adopted_and_given_back(lab_factory, tmp_path, name):
         members_before = adopting.member_list(lab, installer)
 
         adopting.write_inventory(lab)
-        assert NOTES.get(name, "Nice from 0 to -10") in drive.must(lab, "adopt", *confirm).err
+        drive.assert_line(drive.must(lab, "adopt", *confirm), *NOTES.get(name, ("Nice", "-10")))
+        if name == "githubixx":  # this one gives the directory to etcd's user
+            assert execute(node, "stat -c %U /opt/etcd").strip() == "root"
         assert adopting.managers(lab, installer) == ["ours"]
         # Some old units compute this variable at each start. Its value must not be frozen in the inventory.
         assert "GOMAXPROCS" not in lab.inventory.read_text()
@@ -103,12 +104,12 @@ def test_the_log_and_the_files_of_others_outlast_every_task(lab_factory, tmp_pat
 
         # Restore, and undo that.
         installers.etcdctl(lab.nodes[0], installer, "put", "precious", "newer")
-        planned = drive.must(lab, "restore", "--from", "latest", "-n").out
-        assert ("the v2 API is on" in planned) is ("enable-v2" in installer.settings)
+        planned = drive.document(lab, "restore", "--from", "latest", "-n")
+        assert ("v2-keys" in planned["danger_codes"]) is ("enable-v2" in installer.settings)
         run("restore", "--from", "latest", *v2_loss)
         assert precious_values() == {"kept"}  # the value in the backup that `adopt` took
         # The restored log is where the old unit does not look, so the adoption cannot be undone now.
-        assert "would not find the log" in drive.run(lab, "adopt", "--undo", "-y").err
+        assert wal in drive.ends(lab, exit_codes.REFUSED, "adopt", "--undo", "-y", codes="not-adoptable").out
         run("restore", "--undo", *v2_loss)
 
         # Change etcd's user, and finish the adoption.
@@ -164,7 +165,7 @@ def test_an_old_copy_of_the_log_is_never_used_and_a_lost_link_comes_back(lab_fac
     with installed_cluster(lab, installer, tmp_path):
         # Something else has the name of our link to the log.
         execute(node, f"mkdir {link}")
-        assert f"our tasks need the name {link}" in adopting.inspect_hosts(lab).err
+        assert link in adopting.inspect_hosts(lab).err
         execute(node, f"rmdir {link}")
         adopting.write_inventory(lab)
         drive.must(lab, "adopt", "--confirm", lab.name)
@@ -172,8 +173,7 @@ def test_an_old_copy_of_the_log_is_never_used_and_a_lost_link_comes_back(lab_fac
         # Without the link, tasks refuse, and `status` prints the command that brings it back.
         execute(node, f"systemctl stop etcd; rm {link}")
         for words in ("restore --from latest", "destroy", "destroy --delete-data", "adopt --undo"):
-            refused = drive.run(lab, *words.split(), "--confirm", lab.name)
-            assert refused.code == exit_codes.REFUSED, refused
+            refused = drive.ends(lab, exit_codes.REFUSED, *words.split(), "--confirm", lab.name)
             assert "`sudo ln -sT" in refused.err, refused
         status = drive.run(lab, "status")
         execute(node, re.search("`(sudo ln [^`]+)`", status.out + status.err)[1])
@@ -233,7 +233,6 @@ def test_a_ca_replacement_does_not_report_a_lost_register_if_there_never_was_one
         drive.must(lab, "adopt", "--confirm", lab.name)
         assert "`adopt --import CERT,KEY" in " ".join(drive.document(lab, "status")["advice"])
         paused = drive.run(lab, "rotate-certs", "--ca", "--pause-before-leaves", "--confirm", lab.name)
-        stopped = drive.run(lab, "rotate-certs", "--ca", "-y")
-        assert stopped.code == exit_codes.REFUSED, stopped
-        assert "does not know who uses the old CA" in stopped.err, stopped
+        stopped = drive.ends(lab, exit_codes.REFUSED, "rotate-certs", "--ca", "-y")
+        assert "--allow locks-out" in stopped.err, stopped
         assert "register" not in paused.err + stopped.err

@@ -4,6 +4,7 @@
 to "on" (https only). A *plain* client uses http.
 """
 
+import re
 import socket
 import time
 from dataclasses import replace
@@ -40,6 +41,12 @@ def deploy(lab, *flags, clients, peers="on"):
     return drive.run(lab, "deploy", "-y", *flags)
 
 
+def refusal(lab, *, clients, peers="on"):
+    """Return the JSON of a deploy with these values, which must be refused."""
+    adopting.edit(lab, tls={"clients": clients, "peers": peers})
+    return drive.ends(lab, exit_codes.REFUSED, "deploy", "-y").json()
+
+
 @pytest.mark.parametrize("version", ["3.5.37", "3.7.5"])
 def test_peers_and_then_clients_get_tls_without_a_failed_write(
     lab_factory, tmp_path, record_property, version
@@ -60,13 +67,13 @@ def test_peers_and_then_clients_get_tls_without_a_failed_write(
             assert schemes(lab, "clientURLs") == {"http"}
             # A declared client is given only https URLs.
             assert "http:" not in (lab.state / f"clients/{lab.name}/app/current/endpoints").read_text()
-            refused = deploy(lab, clients="on")
+            refused = refusal(lab, clients="on")
         record_property(SUMMARY_LINE, f"to TLS on {version}: {clients.summary(writes)}")
         # Find the address under which the members see this computer, and so the test's plain writers.
         with socket.create_connection((lab.nodes[0].address, 2379)) as idle:
             own_address = idle.getsockname()[0]
-        assert refused.code == exit_codes.REFUSED, refused
-        assert f"n1: http from {own_address}\n" in refused.err, refused
+        assert refused["error_code"] == "plain-clients"
+        assert re.findall(r"\d+[.][\d.]+", refused["hosts"]["n1"]) == [own_address]
         # The inventory still says "on", so this task would lock them out too.
         assert drive.run(lab, "rotate-certs", "--ca", "--confirm", lab.name).code == exit_codes.REFUSED
 
@@ -79,24 +86,17 @@ def test_peers_and_then_clients_get_tls_without_a_failed_write(
         assert (schemes(lab, "clientURLs"), drive.document(lab, "status")["advice"]) == ({"https"}, [])
         drive.assert_converged(lab)
 
-        step_back = deploy(lab, clients="both")
-        assert step_back.code == exit_codes.REFUSED, step_back
-        assert "--allow no-tls" in step_back.err, step_back
-        assert "cannot be turned off" in deploy(lab, clients="on", peers="off").err
+        assert "--allow no-tls" in refusal(lab, clients="both")["hint"]
+        assert refusal(lab, clients="on", peers="off")["host_codes"]["n1"] == "tls-differs"
 
 
 def test_a_silent_connection_counts_as_plain_and_allow_overrules(lab3, tmp_path):
     with installed_cluster(lab3, INSTALLER, tmp_path):
         adopt(lab3)
         with socket.create_connection((lab3.nodes[1].address, 2379)) as idle:
-            refused = deploy(lab3, clients="on")
-            assert refused.code == exit_codes.REFUSED, refused
-            assert f"n2: http from {idle.getsockname()[0]} (silent" in refused.err, refused
-            assert "n1: http" not in refused.err
+            assert idle.getsockname()[0] in refusal(lab3, clients="on")["hosts"]["n2"]
             for flags in ((), ("-y",), ("--confirm", lab3.name)):
-                refused = drive.run(lab3, "deploy", *flags, "-o", "json")
-                error = refused.json()
-                assert refused.code == exit_codes.REFUSED
+                error = drive.ends(lab3, exit_codes.REFUSED, "deploy", *flags).json()
                 assert error["error_code"] == "plain-clients"
                 assert list(error["hosts"]) == ["n2"]
                 assert "--allow plain-clients" in error["hint"]
@@ -108,14 +108,15 @@ def test_a_person_sees_the_plain_clients_and_can_lock_them_out(lab3, tmp_path):
     with installed_cluster(lab3, INSTALLER, tmp_path):
         adopt(lab3)
         adopting.edit(lab3, tls={"clients": "on", "peers": "off"})
+        question = rf"\({lab3.name}\)"  # only the question has the name in brackets
         with socket.create_connection((lab3.nodes[1].address, 2379)) as idle:
-            declined = terminal.run(lab3, "deploy", "-y", answers=[("Type the name", "y")])
+            declined = terminal.run(lab3, "deploy", "-y", answers=[(question, "y")])
             assert declined.code == exit_codes.REFUSED, declined
             assert schemes(lab3, "clientURLs") == {"http"}, declined
-            assert f"will be locked out of n2: http from {idle.getsockname()[0]}" in declined.out
+            assert list(drive.lines_with(declined.out, "n2", idle.getsockname()[0]))
             assert "--confirm" not in declined.out
         with socket.create_connection((lab3.nodes[1].address, 2379)):
-            done = terminal.run(lab3, "deploy", answers=[("Type the name", lab3.name)])
+            done = terminal.run(lab3, "deploy", answers=[(question, lab3.name)])
         assert done.code == 0, done
         assert schemes(lab3, "clientURLs") == {"https"}, done
 
@@ -155,7 +156,7 @@ def test_two_schemes_are_refused_on_an_old_patch_with_advice_to_upgrade(lab_fact
 def test_a_new_cluster_always_has_tls(lab3):
     drive.edit(lab3, tls="{clients: off}")
     with drive.assert_untouched(lab3):
-        drive.assert_fails(lab3, exit_codes.REFUSED, "a new cluster always has TLS")
+        drive.ends(lab3, exit_codes.REFUSED, "deploy", "-y", codes="tls-differs")
 
 
 @pytest.mark.alone
@@ -180,13 +181,8 @@ def test_patroni_keeps_its_primary_all_the_way_to_tls(lab3, tmp_path, record_pro
         patroni.restart_patroni(yaml.safe_load(issued["patroni"])["etcd3"])
 
         # Patroni follows the advertised URLs, so they must change before http ends.
-        refused = deploy(lab3, clients="on")
-        assert refused.code == exit_codes.REFUSED, refused
-        assert "`tls.clients: preferred`" in refused.err, refused
-        refused = deploy(lab3, clients="preferred")
-        assert refused.code == exit_codes.REFUSED, refused
-        assert "its settings for https" in refused.err, refused
-        assert "--allow locks-out" in refused.err, refused
+        assert "`tls.clients: preferred`" in refusal(lab3, clients="on")["hint"]
+        assert "--allow locks-out" in refusal(lab3, clients="preferred")["hint"]
         assert deploy(lab3, "--confirm", lab3.name, "--allow", "locks-out", clients="preferred").code == 0
         # Patroni reads the advertised URLs again within ten times its ttl.
         postgres.until(

@@ -16,15 +16,19 @@ from tests.reporting import SUMMARY_LINE
 pytestmark = pytest.mark.cluster
 
 NEXT_VERSION = {"3.4.23": "3.5.37", "3.5.37": "3.6.18", "3.6.18": "3.7.5"}
-# For each installer, parts of the notes that `adopt` must print about it.
+# For each installer, the values that the notes of `adopt` must tell of.
 NOTES = {
-    "ansible-role": ("`enable-v2` stays on", "/etc/etcd/ca-etcd-key.pem"),
-    "etcdadm": ("/etc/etcd/pki/ca.key", "set `user: etcd`"),
+    "ansible-role": ("`enable-v2`", "/etc/etcd/ca-etcd-key.pem"),
+    "etcdadm": ("/etc/etcd/pki/ca.key", "`user: etcd`"),
     "debian": ("sudo rm /var/lib/dpkg/info/etcd-server.p*",),
     "how-to": ("`pki.peer_ca: separate`",),
     "kubespray": ("backup-etcd.timer", "more.conf"),
     "percona": ("`tls.peers: on`", "`tls.clients: both`"),
 }
+
+
+def ca_keys(lab):
+    return list((lab.state / "certs").glob("*/ca/*/*.key"))
 
 
 def command_line(node):
@@ -47,7 +51,10 @@ def test_an_installation_is_adopted_and_every_task_works(
         # A dry run changes nothing.
         with drive.assert_untouched(lab, but="/var/lib/etcd/"):
             adopting.write_inventory(lab)
-            assert drive.must(lab, "adopt", "-n").out.count("Take over") == installer.nodes
+            stages = drive.document(lab, "adopt", "-n")["stages"]
+        assert {step["host"] for stage in stages for step in stage["steps"]} >= {
+            node.name for node in lab.nodes
+        }
         assert not (lab.state / "certs").exists()
 
         # The adoption disturbs no client, and keeps the members and their settings.
@@ -55,13 +62,13 @@ def test_an_installation_is_adopted_and_every_task_works(
             adopted = drive.must(lab, "adopt", "-y")
         record_property(SUMMARY_LINE, f"adopt {name}: {clients.summary(writes)}")
         assert max(client.longest_gap for client in writes.values()) < 2 * adopting.ELECTION_TIMEOUT
-        for note in (*NOTES[name], "never run the old playbook"):
+        for note in NOTES[name]:
             assert note in adopted.err
         assert adopting.managers(lab, installer) == ["ours"] * installer.nodes
         assert adopting.member_list(lab, installer) == members
         assert_old_settings(lab, installer)
         drive.assert_converged(lab)
-        assert "nothing to do" in drive.must(lab, "adopt", "-y").out
+        assert drive.document(lab, "adopt", "-y")["stages"] == []
 
         finish_adoption(lab, installer)
         assert_every_task_works(lab, installer)
@@ -84,7 +91,7 @@ def assert_old_settings(lab, installer):
     ):
         assert flags.get(setting) == installer.settings.get(setting)
     # If the cluster had TLS, our store has no CA key: the old one was not imported, and no new CA was made.
-    assert list((lab.state / "certs").glob("*/ca/*/*.key")) == [] or not installer.ca
+    assert ca_keys(lab) == [] or not installer.ca
 
 
 def finish_adoption(lab, installer):
@@ -126,10 +133,10 @@ def test_next_steps_lead_to_our_own_user_and_two_cas(lab3, tmp_path):
 
         # Import the old CA's key.
         importing = ("adopt", "-y", "--import", f"{tmp_path}/ca.crt,{tmp_path}/ca.key")
-        assert "would be saved in certs/" in drive.must(lab3, *importing, "-n").err
-        imported = drive.must(lab3, *importing)
-        assert f"saved in certs/{lab3.name}: the key of the CA" in imported.err
-        assert "on its hosts: nothing to do" in imported.out
+        drive.must(lab3, *importing, "-n")
+        assert not ca_keys(lab3)
+        assert drive.document(lab3, *importing)["stages"] == []
+        assert ca_keys(lab3)
         drive.assert_converged(lab3)
 
         # Renew the certificates, and change etcd's user.
@@ -141,15 +148,13 @@ def test_next_steps_lead_to_our_own_user_and_two_cas(lab3, tmp_path):
             # etcd runs as the user etcd, and `find` sees no file of another owner.
             assert execute(node, "ps -o user= -C etcd; find /var/lib/etcd ! -user etcd").split() == ["etcd"]
             assert "etcd.example.org" in str(drive.served_certificate(node, port=2379).extensions)
-        assert "have changed since the adoption" in drive.run(lab3, "adopt", "--undo", "-y").err
+        drive.ends(lab3, exit_codes.REFUSED, "adopt", "--undo", "-y", codes="not-adoptable")
 
         # Give the peers a CA of their own.
         adopting.edit(lab3, pki={**inventory["pki"], "peer_ca": "separate"})
-        drive.assert_fails(lab3, exit_codes.REFUSED, "`rotate-certs --ca`")
+        assert "rotate-certs --ca" in drive.ends(lab3, exit_codes.REFUSED, "deploy", "-y").commands
         # The store does not know the old clients, so the task stops before it would lock them out.
-        stopped = drive.run(lab3, "rotate-certs", "--ca", "-y")
-        assert stopped.code == exit_codes.REFUSED, stopped
-        drive.assert_line(stopped, "paused after state 1", "would lock out every application")
+        assert "--allow locks-out" in drive.ends(lab3, exit_codes.REFUSED, "rotate-certs", "--ca", "-y").err
         assert installers.etcdctl(lab3.nodes[0], installer, "get", "precious").split() == ["precious", "kept"]
         drive.must(lab3, "rotate-certs", "--ca", "--confirm", lab3.name, "--allow", "locks-out")
         issuers = {

@@ -17,8 +17,7 @@ from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 
 pytestmark = pytest.mark.cluster
 
-# The title of the step that takes a member over.
-TAKE_OVER = "move the old {} aside, and restart etcd from our unit"
+TAKE_OVER = "move the old {} aside, and restart etcd from our unit"  # a step's title
 
 
 def delete_store(lab):
@@ -42,7 +41,7 @@ def test_an_adoption_is_undone_half_way_and_at_the_end(lab_factory, tmp_path, na
             # Other tasks report the unfinished adoption.
             status = drive.document(lab, "status")
             assert status["advice_codes"][0] == "adoption-unfinished"
-            assert status["advice"][0].count(f"({installer.unit})") == 2  # two hosts still have the old unit
+            assert status["advice"][0].count(installer.unit) == 2  # two hosts still have the old unit
             for words in (("restart", "-y"), ("plan",), ("adopt", "--finish", "-y")):
                 assert drive.run(lab, *words, "-o", "json").json()["error_code"] == "adoption-unfinished"
 
@@ -57,12 +56,14 @@ def test_an_adoption_is_undone_half_way_and_at_the_end(lab_factory, tmp_path, na
             drive.must(lab, "adopt", "-y")
             old_file = installer.config or f"{installer.bin}/etcd"
             execute(lab.nodes[0], 'mv "$1" /srv/old', old_file)
-            assert f"{old_file} is gone" in drive.run(lab, "adopt", "--undo", "-y").err
+            assert (
+                old_file in drive.ends(lab, exit_codes.REFUSED, "adopt", "--undo", "-y").json()["hosts"]["n1"]
+            )
             execute(lab.nodes[0], 'mv /srv/old "$1"', old_file)
             drive.must(lab, "adopt", "--undo", "-y")
         assert adopting.managers(lab, installer) == ["theirs"] * 3
         assert adopting.files(lab) ^ before == set()
-        assert "nothing to do" in drive.must(lab, "adopt", "--undo", "-y").out
+        assert drive.document(lab, "adopt", "--undo", "-y")["stages"] == []
 
 
 @pytest.mark.timeout(1800)
@@ -104,9 +105,7 @@ def test_a_member_that_does_not_come_back_is_given_back(lab3, tmp_path):
         adopting.write_inventory(lab3)
         adopting.edit(lab3, service={"ExecStartPre": "/bin/false"})
         with adopting.traffic(lab3, installer, tmp_path, wait=1.0):
-            done = drive.run(lab3, "adopt", "-y")
-        assert done.code == exit_codes.FAILED, done
-        assert "runs from its old unit again" in done.err, done
+            assert "adopt --undo" in drive.ends(lab3, exit_codes.FAILED, "adopt", "-y").commands
         assert adopting.managers(lab3, installer) == ["theirs"] * 3
 
         adopting.edit(lab3, service=None)
@@ -120,9 +119,8 @@ def test_both_failures_are_told_if_the_old_unit_does_not_start_either(lab3, tmp_
     with installed_cluster(lab3, installer, tmp_path):
         adopting.write_inventory(lab3)
         adopting.edit(lab3, service={"ExecStartPre": f"+/bin/sh -c 'mv {settings} {settings}.away; false'"})
-        done = drive.run(lab3, "adopt", "-y", program=short_deadlines.PROGRAM)
-        assert done.code == exit_codes.FAILED, done
-        drive.assert_line(done, "did not come back from our unit: ", "; the way back did not finish: ")
+        error = drive.ends(lab3, exit_codes.FAILED, "adopt", "-y", program=short_deadlines.PROGRAM).json()
+        assert "`status`" in error["hint"]  # only a failed way back leaves open whether the member serves
 
         for node in lab3.nodes:
             execute(node, '[ -e "$1" ] || mv "$1.away" "$1"', settings)

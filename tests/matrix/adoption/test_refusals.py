@@ -26,12 +26,12 @@ def lab(lab3, tmp_path):
         yield lab3
 
 
-def assert_refused(lab, *words, nodes=None):
-    """Assert that `adopt --host …` refuses with all the words, changes no host, and writes no inventory."""
+def assert_refused(lab, *values, nodes=None, code="not-adoptable"):
+    """Assert that `adopt --host …` refuses and names all the values, changes no host, and writes no inventory."""
     with drive.assert_untouched(lab, but="/var/lib/etcd/"):
-        done = adopting.inspect_hosts(lab, nodes=nodes)
-    assert done.code == exit_codes.REFUSED, done
-    assert [word for word in words if word not in done.err] == [], done
+        done = adopting.inspect_hosts(lab, "-o", "json", nodes=nodes)
+    assert (done.code, done.json()["error_code"]) == (exit_codes.REFUSED, code), done
+    assert [value for value in values if value not in done.out] == [], done
     assert not lab.inventory.exists()
     return done
 
@@ -43,7 +43,7 @@ def etcdctl(lab, *words):
 def test_unnamed_members_are_not_contacted_and_the_full_command_is_printed(lab):
     count_logins = "journalctl -q -u ssh | grep -c Accepted; :"
     before = execute(lab.nodes[2], count_logins)
-    done = assert_refused(lab, "more members: n3", nodes=lab.nodes[:2])
+    done = assert_refused(lab, "n3", nodes=lab.nodes[:2], code="not-in-inventory")
     assert execute(lab.nodes[2], count_logins) == before
     words = shlex.split(re.search("`(adopt [^`]+)`", done.err)[1])
     hosts_in_command = [words[index + 1] for index, word in enumerate(words) if word == "--host"]
@@ -52,15 +52,16 @@ def test_unnamed_members_are_not_contacted_and_the_full_command_is_printed(lab):
 
 def test_a_member_that_is_down_or_a_lost_quorum_is_refused(lab):
     execute(lab.nodes[2], "systemctl stop etcd")
-    assert_refused(lab, "no etcd is running here")
+    assert list(assert_refused(lab).json()["hosts"]) == [lab.nodes[2].address]
     execute(lab.nodes[1], "systemctl stop etcd")
-    assert_refused(lab, "no quorum", nodes=lab.nodes[:1])
+    assert_refused(lab, lab.nodes[0].address, "`help attached`", nodes=lab.nodes[:1])
 
 
 def test_a_learner_is_refused(lab):
     add = ("member", "add", "n4", "--learner", f"--peer-urls=https://{lab.nodes[0].address}:2999")
     until(lambda: try_etcdctl(lab, *add), "a learner")
-    assert_refused(lab, "is a learner")
+    learner = re.search(r"(\w+), unstarted", etcdctl(lab, "member", "list"))[1]
+    assert_refused(lab, learner)
 
 
 def try_etcdctl(lab, *words):
@@ -74,7 +75,7 @@ def try_etcdctl(lab, *words):
 def test_hosts_with_different_layouts_are_refused(lab):
     move = "mv /var/lib/etcd /srv/etcd; sed -i s,/var/lib/etcd,/srv/etcd, /etc/etcd.env"
     execute(lab.nodes[2], f"systemctl stop etcd; {move}; systemctl start etcd")
-    assert_refused(lab, "differ in `paths.data`", "/srv/etcd")
+    assert_refused(lab, "`paths.data`", "/srv/etcd")
 
 
 def test_two_clusters_are_refused(lab):
@@ -82,7 +83,7 @@ def test_two_clusters_are_refused(lab):
         "systemctl stop etcd; rm -r /var/lib/etcd/member; sed -i '/INITIAL_CLUSTER=/d' /etc/etcd.env"
     )
     execute(lab.nodes[2], f"{reset_member}; systemctl start etcd")
-    assert_refused(lab, "different clusters")
+    assert_refused(lab, *(node.address for node in lab.nodes), "`help attached`")
 
 
 def test_an_etcd_in_its_own_root_is_refused_as_a_container(lab):
@@ -94,7 +95,7 @@ def test_an_etcd_in_its_own_root_is_refused_as_a_container(lab):
         lab.nodes[2],
         f"{root} >/etc/systemd/system/etcd.service.d/root.conf; systemctl daemon-reload; systemctl restart etcd",
     )
-    assert_refused(lab, "container", "restore --from FILE --foreign")
+    assert_refused(lab, lab.nodes[2].address, "restore --from FILE --foreign")
 
 
 def test_other_tasks_name_adopt_and_an_inventory_is_never_overwritten_or_applied(lab):
@@ -112,9 +113,8 @@ def test_other_tasks_name_adopt_and_an_inventory_is_never_overwritten_or_applied
             done = drive.run(lab, task)
             assert "`adopt" in done.out + done.err, done
         adopting.edit(lab, settings={**inventory["settings"], "auto-compaction-retention": "1h"})
-        refused = drive.run(lab, "adopt", "-y")
-    assert refused.code == exit_codes.REFUSED, refused
-    assert "auto-compaction-retention is 8, but would be 1h" in refused.err, refused
+        refused = drive.ends(lab, exit_codes.REFUSED, "adopt", "-y", codes="not-adoptable")
+    drive.assert_line(refused, "n1", "auto-compaction-retention", "8", "1h")
 
 
 def test_every_obstacle_is_listed_at_once_and_each_remedy_works(lab):
@@ -163,13 +163,13 @@ def test_every_obstacle_is_listed_at_once_and_each_remedy_works(lab):
         "`peer-client-cert-file`",
         "`client-crl-file`",
         "`peer-crl-file`",
-        "several URLs to clients",
-        "several URLs to peers",
-        "`adopt --undo` would remove it",
-        "closed to other users",
-        "sets force-new-cluster",
-        "no etcdctl 3.5",
-        "others can have written",
+        "`advertise-client-urls`",
+        f"member update {member}",
+        "/opt/etcd/v3.5.37",
+        "`sudo chmod 755 /opt/etcd`",
+        "force-new-cluster",
+        "etcdctl 3.5",
+        "/opt/etcd/v3.6.18",
     )
 
     # Remove the obstacles, with the printed commands where there are any.
@@ -186,10 +186,7 @@ def test_every_obstacle_is_listed_at_once_and_each_remedy_works(lab):
         "sed -i '1i # This file is managed by Puppet' /etc/systemd/system/etcd.service; systemctl daemon-reload",
     )
     adopting.write_inventory(lab)
-    refused = drive.run(lab, "adopt", "--confirm", lab.name)
-    assert refused.code == exit_codes.REFUSED, refused
-    assert "a configuration manager may maintain" in refused.err, refused
-    assert "--allow other-manager" in refused.err, refused
+    drive.ends(lab, exit_codes.REFUSED, "adopt", "--confirm", lab.name, codes="other-manager")
     assert adopting.managers(lab, INSTALLER) == ["theirs"] * 3
     drive.must(lab, "adopt", "--confirm", lab.name, "--allow", "other-manager")
     assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
