@@ -5,8 +5,6 @@ The backup has the key `precious` as `kept`, and the cluster as `later`.
 An *attached* cluster is one that another tool still manages. `attached.run` runs a task, and asserts its exit code.
 """
 
-import re
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
@@ -14,6 +12,7 @@ from etcdctl_remote.features.lab.model import each
 from tests import exit_codes
 from tests.cluster import adopting, attached, bitnami, containers
 from tests.cluster.bitnami import DATA
+from tests.cluster.follow_advice import commands_in
 
 pytestmark = pytest.mark.cluster
 
@@ -54,18 +53,17 @@ def test_a_start_that_erases_all_members_fails_and_their_data_comes_back(lab):
 
     # With its peer port taken, etcd fails at the next start, and the start script erases its data.
     on_all(lab, f"docker stop -t 1 etcd; {bitnami.HOLD_PORT_UNTIL_ERASED}")
-    advised_commands = re.findall("`(.+?)`", attached.status(lab)["advice"][0])
+    advised_commands = commands_in(attached.status(lab)["advice"][0])
     assert advised_commands[:2] == ["backup", "start"]
-    error = " ".join(attached.run(lab, "start -y", code=exit_codes.FAILED).err.split())
+    error = attached.ends(lab, exit_codes.FAILED, "start -y", codes="log-began-anew").json()
     containers.await_etcd(lab)
     assert containers.precious_value(lab) == ""  # the members have started again, empty
     assert on_all(lab, f"ls {DATA}") == ["member"] * 3
 
     # The error has the commands that put each host's data back.
-    advice = re.findall(r"run `([^`]+)` on (\w+), and then `([^`]+)` there", error)
-    assert [name for _, name, _ in advice] == [node.name for node in lab.nodes]
-    for stop, name, put_back in advice:
-        execute(lab.node(name), f"{stop} && {put_back}")
+    for node in lab.nodes:
+        stop, put_back = commands_in(error["hosts"][node.name])
+        execute(node, f"{stop} && {put_back}")
     attached.run(lab, "start -y")
     assert containers.precious_value(lab) == "kept"
     attached.run(lab, f"restore --undo --confirm {lab.name}")

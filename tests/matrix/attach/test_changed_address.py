@@ -12,6 +12,7 @@ import pytest
 from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, attached, drive, follow_advice, installers, kubelet
+from tests.cluster.follow_advice import advice_with
 from tests.cluster.installers import INSTALLERS, installed_cluster
 from tests.waiting import until
 
@@ -57,7 +58,8 @@ def correct_settings(lab, old, flags, file):
     """Assert that `status` names the flags and the file that have the `old` address, and follow its advice."""
     status = attached.status(lab)
     assert status["state"] != "healthy"
-    assert f"address {old}, but etcd is set to it: {', '.join(flags)} in {file};" in status["advice"][0]
+    assert status["advice"][0] == advice_with(status, "new-address", old, file)
+    assert tuple(flag for flag in LISTENERS + ADVERTISED if flag in status["findings"][0]["problem"]) == flags
     assert file in attached.run(lab, "health", code=exit_codes.FAILED).out
     type_commands(lab, status["advice"][0])
 
@@ -73,12 +75,12 @@ def correct_certificate_and_peer_url(lab, old, certificate):
     """Follow the rest of the advice. `certificate` is the path of the server's certificate, or empty without TLS."""
     new = lab.nodes[0].address
     health = attached.run(lab, "health", code=exit_codes.FAILED if certificate else 0)
-    assert f"://{new}:2379 is " in health.out
+    assert f"://{new}:2379" in health.out
     # The member list still has the old peer URL.
     assert f"{old}:2380" in health.out + health.err
     status = attached.status(lab)
     if certificate:
-        assert f"{certificate}: it lacks {new}" in health.out
+        assert list(drive.lines_with(health.out, certificate, new))
         assert status["state"] == "degraded"
         certs = drive.run(lab, "certs").out
         print(certs)
@@ -86,7 +88,7 @@ def correct_certificate_and_peer_url(lab, old, certificate):
         assert f"{old}:2380" in certs
 
     type_commands(lab, *status["advice"])
-    assert status["advice"][-1].endswith(f"{old}; replace it with {new}")
+    assert status["advice"][-1] == advice_with(status, "new-address", lab.inventory.name, old, new)
     lab.inventory.write_text(lab.inventory.read_text().replace(old, new))
     attached.await_healthy(lab)
     assert f"{new}:2380" in attached.run(lab, "members").out
@@ -149,17 +151,14 @@ def test_the_advice_moves_a_managed_member(lab_factory, by_hand):
         drive.put(node, "precious", "kept")
         old = end_lease(old_lab)
 
-    cause = f"does not have the address {old}"
     if by_hand:
         execute(node, EDIT_UNIT, old, node.address)
-        cause = "server.crt lacks that address"
     else:
-        drive.assert_fails(lab, exit_codes.REFUSED, cause, task="readdress")
+        assert old in drive.ends(lab, exit_codes.REFUSED, "readdress").json()["hosts"]["n1"]
     status = drive.document(lab, "status")
     assert status["state"] != "healthy"
-    (advice,) = status["advice"]
-    assert cause in advice
-    assert "`nodes.n1`" in advice
+    cause = ("wrong-certificate", "server.crt") if by_hand else ("new-address", old)
+    assert status["advice"] == [advice_with(status, *cause, "`nodes.n1`")]
 
     drive.edit_node(lab, "n1", node.address)
     assert follow_advice.follow(lab) == (["rotate-certs", "readdress"] if by_hand else ["readdress"])

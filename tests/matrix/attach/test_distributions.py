@@ -41,7 +41,7 @@ def test_a_member_is_found_and_saved_while_stopped_and_its_alarm_is_resolved_onc
     distribution = DISTRIBUTIONS[name]
     execute(host.nodes[0], f"systemctl stop {distribution.unit}")
     assert distribution.data in adopting.attach(host).out
-    assert "ready to serve" in attached.run(host, "logs --lines 200").out
+    assert "ready to serve" in attached.run(host, "logs --lines 200").out  # etcd's words
     backup = attached.save_stopped(host)
     refused = attached.run(host, f"restore --from {backup} -y", code=exit_codes.REFUSED)
     assert RESTORE_HINTS[name] in refused.err
@@ -53,8 +53,8 @@ def test_a_member_is_found_and_saved_while_stopped_and_its_alarm_is_resolved_onc
     resolved = attached.run(host, f"alarms.resolve --confirm {host.name}")
     # The snap is only etcd. The other three are distributions of Kubernetes.
     # So only they have an API server that the task must mention.
-    assert ("the API server on" in resolved.out + resolved.err) == (name != "snap")
+    assert ("API server" in resolved.out + resolved.err) == (name != "snap")
     if name == "k3s":  # the other tasks are tried with one distribution only
-        assert "etcd's metrics" not in drive.run(host, "diagnose").out
+        assert drive.run(host, "diagnose", "-o", "json").json()["not_seen"] == []
         assert "k3s certificate rotate" in str(drive.run(host, "certs", "--within", "9999d"))
         attached.watch_until_healthy(host)

@@ -44,8 +44,7 @@ def test_a_unit_around_docker_run(host):
     # A restore is refused if the next start would use another volume.
     attached.run(host, "backup")  # the one before has data that an undo has replaced
     execute(node, f"sed -i.old 's|-v keys:|-v /srv/other:|' {DOCKER_RUN.file}; systemctl daemon-reload")
-    refused = attached.run(host, f"restore --from latest --confirm {host.name}", code=exit_codes.REFUSED)
-    assert "another volume" in refused.err
+    assert "volume" in attached.refused(host, f"restore --from latest --confirm {host.name}").out
     execute(node, f"mv {DOCKER_RUN.file}.old {DOCKER_RUN.file}; systemctl daemon-reload; {DOCKER_RUN.stop}")
 
     # A stopped member is found and saved.
@@ -80,10 +79,9 @@ def test_the_data_of_a_container_that_is_gone_is_saved(host):
     containers.etcdctl(host, "put precious kept")
     adopting.attach(host)
     execute(node, "cd /home/ops && docker compose down")
-    assert "create the container milvus-etcd" in attached.status(host)["advice"][0]
+    assert "milvus-etcd" in attached.status(host)["advice"][0]
     backup = attached.save_stopped(host)
-    refused = attached.run(host, f"restore --from {backup} -y", code=exit_codes.REFUSED)
-    assert "create the container" in refused.err
+    assert "milvus-etcd" in attached.refused(host, f"restore --from {backup} -y").json()["hint"]
 
     attached.remove_local_files(host)
     # Without the container, a new `attach` must be told where the data is.
@@ -110,11 +108,12 @@ def test_one_of_three_members_without_volumes_is_chosen_and_only_read(host):
     assert refusal.code == exit_codes.REFUSED, refusal
     # Attach again with the flags that the refusal prints.
     choice = re.search(r"`attach [^`]*(--run-by docker:e\d)", refusal.err)[1]
-    assert "no volume" in adopting.attach(host, *choice.split()).err
+    assert "restore --from latest" in adopting.attach(host, *choice.split()).commands  # the way to a volume
     assert "remove-node" not in attached.run(host, "status").out
-    assert "test restore passed" in attached.run(host, "backup").out
-    assert "only look at it and back it up" in attached.run(host, "defrag -y", code=exit_codes.REFUSED).err
+    assert attached.ends(host, 0, "backup").json()["drilled"]
+    attached.refused(host, "defrag -y", codes="not-managed")
 
     attached.remove_local_files(host)
     # `--endpoint` chooses a member too: e1, e2 and e3 have the host's ports 12379, 22379 and 32379.
-    assert "container e2" in adopting.attach(host, "--endpoint", "http://127.0.0.1:22379").out
+    chosen = adopting.attach(host, "--endpoint", "http://127.0.0.1:22379", "-o", "json").json()
+    assert ["e2" in member["run_by"] for member in chosen["members"]] == [True]

@@ -12,8 +12,10 @@ import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import each
+from etcdctl_remote.observed.diagnosis.first_identity import FIRST_DATA
 from tests.cluster import adopting, attached, drive
 from tests.cluster.configurations import PACKAGE
+from tests.cluster.follow_advice import commands_in
 from tests.cluster.installers import installed_cluster
 
 pytestmark = pytest.mark.cluster
@@ -36,11 +38,6 @@ mv /etc/default/etcd.later /etc/default/etcd
 systemctl restart etcd"""
 
 
-def first_command(advice):
-    """Return the first command in backticks."""
-    return re.findall("`(.+?)`", advice)[0]
-
-
 @contextmanager
 def cluster(lab, folder, emptied):
     """Run three clusters of one, each with its own key. Those in `emptied` then start without data, as configured."""
@@ -56,14 +53,14 @@ def test_one_host_joins_by_the_advice_and_its_keys_come_along(lab_factory, tmp_p
     first, second, third = lab.nodes
     with cluster(lab, tmp_path, emptied=(second, third)):
         each((second, third), lambda node: execute(node, "systemctl start etcd"))  # waits until they serve
-        assert "identity of its first start" in adopting.attach(lab).out
+        assert FIRST_DATA in adopting.attach(lab).out
         status = attached.status(lab)
         assert (status["state"], status["advice_codes"]) == ("degraded", ["first-identity"])
         # The two keys are `precious`, which `installed_cluster` wrote, and /n1.
-        assert "keeps the identity of its first start, and holds 2 keys" in status["advice"][0]
+        assert re.search(r"\s2\s", status["findings"][0]["problem"]), status
         assert drive.run(lab, "diagnose", "-o", "json").json()["findings"][0]["code"] == "first-identity"
 
-        move_data_aside, restore_keys = re.findall("`(.+?)`", status["advice"][0])
+        move_data_aside, restore_keys = commands_in(status["advice"][0])
         execute(first, move_data_aside)
         attached.await_healthy(lab)
         attached.run_advised(lab, restore_keys)
@@ -79,7 +76,7 @@ def test_two_such_hosts_do_not_outvote_the_member_that_waits_for_them(lab_factor
         status = attached.status(lab)
         assert status["advice_codes"][:2] == ["first-identity", "first-identity"]
         for node, advice in zip(outsiders, status["advice"], strict=False):
-            execute(node, first_command(advice))
+            execute(node, commands_in(advice)[0])
         attached.await_healthy(lab)
 
 
@@ -87,9 +84,9 @@ def test_three_such_hosts_become_one_cluster(lab_factory, tmp_path):
     lab = lab_factory(nodes=3)
     with cluster(lab, tmp_path, emptied=()):
         adopting.attach(lab)
-        (advice,) = attached.status(lab)["advice"]
-        assert "identity of a first start" in advice
-        recover = first_command(advice).replace("NODE", "n1")
+        status = attached.status(lab)
+        assert status["advice_codes"] == ["several-clusters"]
+        recover = commands_in(status["advice"][0])[0].replace("NODE", "n1")
         attached.run_advised(lab, recover)
         attached.await_healthy(lab)
         assert execute(lab.nodes[2], "etcdctl get /n1").split() == ["/n1", "own"]
@@ -103,13 +100,13 @@ def test_three_hosts_with_different_first_identities_become_one_cluster_with_all
         execute(first, "etcdctl put /n1 own")
         adopting.attach(lab)
         execute(second, "etcdctl put /n2 own")
-        (advice,) = attached.status(lab)["advice"]
-        assert "the data of n2 and n3, which no task replaces or saves" in advice
+        (finding,) = attached.status(lab)["findings"]
+        (advice,) = finding["fixes"]
+        assert re.findall(r"\bn\d\b", advice) == ["n2", "n3"]  # the hosts whose data is to be moved aside
 
-        (aside,) = re.findall(r"rename member in its data directory to (\S+)\. ", advice)
         for node in (second, third):
-            execute(node, 'systemctl stop etcd; cd /var/lib/etcd/default && mv member "$1"', aside)
-        restore_keys, recover = re.findall("`(.+?)`", advice)
+            execute(node, 'systemctl stop etcd; cd /var/lib/etcd/default && mv member "$1"', FIRST_DATA)
+        restore_keys, recover = commands_in(advice)
         attached.run_advised(lab, recover.replace("NODE", "n1"))
         attached.await_healthy(lab)
         attached.run_advised(lab, restore_keys.replace("NODE", "n2"))
@@ -130,7 +127,7 @@ def test_only_the_hosts_without_v2_keys_get_the_command_that_moves_their_data(la
         on_first, *on_unused = advice_on_outsiders(lab)
         assert_v2_keys_stay(on_first)
         for node, advice in zip(unused, on_unused, strict=True):
-            execute(node, first_command(advice))
+            execute(node, commands_in(advice)[0])
         each(unused, lambda node: execute(node, "systemctl start etcd"))
 
         execute(first, "sed -i /ENABLE_V2/d /etc/default/etcd; systemctl restart etcd")
@@ -141,10 +138,11 @@ def test_only_the_hosts_without_v2_keys_get_the_command_that_moves_their_data(la
 
 
 def advice_on_outsiders(lab):
-    return [line for line in attached.status(lab)["advice"] if "is outside the cluster" in line]
+    status = attached.status(lab)
+    coded = zip(status["advice_codes"], status["advice"], strict=True)
+    return [line for code, line in coded if code == "first-identity"]
 
 
 def assert_v2_keys_stay(advice):
-    assert "0 keys" not in advice
-    assert "first copy the v2 keys" in advice
+    assert "enable-v2" in advice
     assert "`" not in advice  # no command is advised

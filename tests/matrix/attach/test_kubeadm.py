@@ -10,23 +10,27 @@ import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
-from tests.cluster import adopting, applications, attached, drive, kubelet
+from tests.cluster import adopting, attached, drive, kubelet
 from tests.cluster.attached import run
 from tests.waiting import until
 
+from . import config_maps
+
 pytestmark = pytest.mark.cluster
 
-# A curl command for the API server's ConfigMaps. Add `/NAME` for one of them, or `--json BODY` to create one.
-CONFIG_MAPS = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
 # Prints a ConfigMap of 900 kB.
 LARGE = """printf '{"metadata": {"name": "large"}, "data": {"a": "%900000s"}}' x"""
+# Creates and deletes it $1 times.
+WRITE_LARGE = f"""for _ in $(seq "$1"); do
+  {LARGE} | {config_maps.CURL} --json @-; {config_maps.CURL}/large -X DELETE
+done >/dev/null"""
 
 
 def test_read_only_tasks_change_nothing_and_find_no_fault_in_the_defaults(k8s):
     attached.await_healthy(k8s)
     runs = attached.run_read_only_tasks(k8s)
     # `backup` names the key files that a recovery of Kubernetes needs too.
-    assert "--encryption-provider-config" in runs["backup"].err
+    assert "--encryption-provider-config" in str(runs["backup"])
     failed = run(k8s, "certs --fail-within 400d", code=exit_codes.FAILED)
     assert "`sudo kubeadm certs renew etcd-server`" in failed.out
     run(k8s, "may --act restart --node n2")
@@ -34,16 +38,12 @@ def test_read_only_tasks_change_nothing_and_find_no_fault_in_the_defaults(k8s):
 
 def test_a_deleted_config_map_comes_back(k8s):
     node = k8s.nodes[0]
-    execute(
-        node,
-        f'{CONFIG_MAPS} --json "$1"',
-        json.dumps({"metadata": {"name": "precious"}, "data": {"a": "kept"}}),
-    )
+    config_maps.create(node, "precious")
     run(k8s, "backup")
-    execute(node, f"{CONFIG_MAPS}/precious -X DELETE")
-    assert "kept" not in execute(node, f"{CONFIG_MAPS}/precious; :")
+    execute(node, f"{config_maps.CURL}/precious -X DELETE")
+    assert "kept" not in execute(node, f"{config_maps.CURL}/precious; :")
     run(k8s, "restore --from latest --prefix /registry/configmaps/default/ -y")
-    assert json.loads(execute(node, f"{CONFIG_MAPS}/precious"))["data"] == {"a": "kept"}
+    assert config_maps.is_kept(node, "precious")
 
 
 def test_compact_defrag_and_move_leader_restart_nothing(k8s):
@@ -52,17 +52,14 @@ def test_compact_defrag_and_move_leader_restart_nothing(k8s):
     api_server_pid = kubelet.api_server(node)
 
     # Write and delete large ConfigMaps, and compact them away.
-    execute(
-        node,
-        f"for _ in 1 2 3; do {LARGE} | {CONFIG_MAPS} --json @-; {CONFIG_MAPS}/large -X DELETE; done >/dev/null",
-    )
-    revision = json.loads(execute(node, CONFIG_MAPS))["metadata"]["resourceVersion"]
+    execute(node, WRITE_LARGE, "3")
+    revision = json.loads(execute(node, config_maps.CURL))["metadata"]["resourceVersion"]
     run(k8s, f"compact --revision {revision} --confirm {k8s.name} --allow apiserver")
     kubelet.await_write(node)
 
     fragmented = attached.status(k8s)
     # `--size 1 --free 1` lowers the thresholds, so that every member is defragmented.
-    assert "stalls" in run(k8s, "defrag --size 1 --free 1 -y").err
+    assert "API server" in run(k8s, "defrag --size 1 --free 1 -y").err
     defragmented = attached.status(k8s)
     assert all(
         new["db_size"] < old["db_size"]
@@ -72,8 +69,7 @@ def test_compact_defrag_and_move_leader_restart_nothing(k8s):
     follower = "n2" if defragmented["leader"] == "n1" else "n1"
     run(k8s, f"move-leader --to {follower} -y")
     assert attached.status(k8s)["leader"] == follower
-    refused = run(k8s, f"remove-node --name n3 --confirm {k8s.name}", code=exit_codes.REFUSED)
-    assert "n3 is running" in refused.err
+    attached.refused(k8s, f"remove-node --name n3 --confirm {k8s.name}")  # it removes only a dead member
 
     assert attached.processes(k8s) == etcd_pids
     assert kubelet.api_server(node) == api_server_pid
@@ -89,9 +85,9 @@ def test_a_crashing_member_is_found_and_explained(k8s):
     k8s.inventory.unlink()
     adopting.attach(k8s)
     (advice,) = attached.status(k8s)["advice"]
-    assert "does not support the flag --no-such-flag" in advice
+    assert "--no-such-flag" in advice
     assert "/etc/kubernetes/manifests/etcd.yaml" in advice
-    assert "still has its data" in run(k8s, "remove-node --name n3 -y", code=exit_codes.USAGE).err
+    assert attached.ends(k8s, 0, "remove-node --name n3 -n").json()["danger_codes"] == ["not-running"]
 
     kubelet.edit_etcd(node, "/no-such-flag/d")
     attached.await_healthy(k8s)
@@ -104,10 +100,7 @@ def test_a_full_database_takes_writes_again(k8s):
     kubelet.edit_etcd(node, rf"s/- --name=n1/&\n    - --quota-backend-bytes={12 << 20}/")
     until(lambda: attached.processes(k8s)[0] not in (old_pids, []), "the restart", pause=1.0)
     kubelet.await_write(node)
-    execute(
-        node,
-        f"for _ in $(seq 20); do {LARGE} | {CONFIG_MAPS} --json @-; {CONFIG_MAPS}/large -X DELETE; done >/dev/null; :",
-    )
+    execute(node, f"{WRITE_LARGE}; :", "20")
 
     assert "alarms.resolve" in drive.run(k8s, "status").out
     run(k8s, f"alarms.resolve --confirm {k8s.name} --allow apiserver")

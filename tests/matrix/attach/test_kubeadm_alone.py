@@ -3,21 +3,19 @@
 The tests share one attached cluster. `run` runs a task, and asserts its exit code.
 """
 
-import json
-import re
-
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute, write
 from tests import exit_codes
 from tests.cluster import adopting, applications, attached, drive, kubelet, power_damage
 from tests.cluster.attached import run
+from tests.cluster.follow_advice import advice_with, commands_in
 from tests.waiting import until
+
+from . import config_maps
 
 pytestmark = pytest.mark.cluster
 
-# A curl command for the API server's ConfigMaps. Add `/NAME` for one of them, or `--json BODY` to create one.
-CONFIG_MAPS = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
 KUBECTL = "/opt/kubectl --server https://localhost:6443 --token lab --insecure-skip-tls-verify"
 # Takes the data from under a frozen etcd and kills it, so that the kubelet starts it empty.
 MOVE_DATA = "pkill -STOP -x etcd; mv /var/lib/etcd/member /var/lib/etcd/old; pkill -9 -x etcd"
@@ -45,8 +43,7 @@ def test_a_damaged_database_is_salvaged_without_a_backup(lab):
     # As after a power cut: the database's root page is zeroed, and etcd is killed.
     execute(node, f"pkill -STOP -x etcd; {power_damage.ZEROED_ROOT}; pkill -9 -x etcd")
 
-    done = run(lab, " ".join(power_damage.advised_command(lab, "member/snap/db")))
-    assert "No acknowledged write is lost" in done.err
+    run(lab, " ".join(power_damage.advised_command(lab, "member/snap/db")))
     kubelet.await_write(node)
     assert execute(node, f"{KUBECTL} get configmap last -o jsonpath={{.data.written}}") == "just-before"
 
@@ -55,11 +52,7 @@ def test_the_last_good_backup_outlives_an_empty_start_and_brings_the_data_back(l
     (node,) = lab.nodes
     # Keep only the last backup. That of the empty member must not displace the good one.
     adopting.edit(lab, backup={"keep": {"last": 1, "hourly": 0, "daily": 0, "weekly": 0, "monthly": 0}})
-    execute(
-        node,
-        f'{CONFIG_MAPS} --json "$1"',
-        json.dumps({"metadata": {"name": "precious"}, "data": {"a": "kept"}}),
-    )
+    config_maps.create(node, "precious")
     good_backup = drive.document(lab, "backup")["name"]
     execute(node, MOVE_DATA)
     until(lambda: attached.status(lab)["leader"], "the empty start", pause=1.0)
@@ -68,12 +61,11 @@ def test_the_last_good_backup_outlives_an_empty_start_and_brings_the_data_back(l
     assert (status["state"], status["advice_codes"]) == ("degraded", ["revision-fell"])
     assert run(lab, "backup -o json", code=exit_codes.FAILED).json()["problem_codes"] == ["revision-fell"]
     run(lab, "backup.prune --yes")
-    assert f"from {good_backup}" in run(lab, "restore --from latest -n").out
-    advised_commands = re.findall("`(.+?)`", status["advice"][0])
-    attached.run_advised(lab, advised_commands[0])
+    assert good_backup in run(lab, "restore --from latest -n").out
+    attached.run_advised(lab, commands_in(status["advice"][0])[0])
     assert attached.status(lab)["advice"] == []
     kubelet.await_write(node)
-    assert json.loads(execute(node, f"{CONFIG_MAPS}/precious"))["data"] == {"a": "kept"}
+    assert config_maps.is_kept(node, "precious")
 
 
 def test_a_failing_probe_and_differing_cgroup_drivers_are_named(lab):
@@ -85,12 +77,10 @@ def test_a_failing_probe_and_differing_cgroup_drivers_are_named(lab):
     execute(node, "rm /etc/kubernetes/manifests/kube-apiserver.yaml; pkill -9 -x kube-apiserver; :")
     kubelet.edit_etcd(node, FAILING_PROBE)
     until(lambda: "told-to-stop" in attached.status(lab)["advice_codes"], "the second restart", pause=5.0)
-    advice = attached.status(lab)["advice"][0]
-    assert "startupProbe (/readyz on port 2399)" in advice
-    assert "livenessProbe (/livez on port 2381)" in advice
-    assert "kubelet and containerd are both set to cgroupfs" in advice
+    probes = ("startupProbe", "/readyz", "2399", "livenessProbe", "/livez", "2381")
+    assert "SystemdCgroup" not in advice_with(attached.status(lab), "told-to-stop", *probes, "cgroupfs")
 
     execute(node, "sed -i s/cgroupfs/systemd/ /etc/kubelet/config.yaml")
     finding = run(lab, "diagnose -o json", code=exit_codes.FAILED).json()["findings"][0]
     assert finding["code"] == "told-to-stop"
-    assert "kubelet is set to systemd, and containerd to cgroupfs" in finding["help"]
+    assert "SystemdCgroup = true" in finding["help"]

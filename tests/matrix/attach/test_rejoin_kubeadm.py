@@ -9,19 +9,19 @@ import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
-from tests.cluster import applications, attached, kubelet
+from tests.cluster import attached, drive, kubelet
 from tests.waiting import until
+
+from . import config_maps
 
 pytestmark = pytest.mark.cluster
 
-# A curl command for the ConfigMaps of the API server on the same host.
-CURL_CONFIG_MAPS = f"{applications.KUBECTL}/api/v1/namespaces/default/configmaps"
 REJOIN = "replace-node --name n1"
 
 
 def test_the_emptied_first_member_joins_again(k8s):
     node = k8s.nodes[0]
-    execute(node, f'{CURL_CONFIG_MAPS} --json "$1"', '{"metadata": {"name": "precious"}}')
+    config_maps.create(node, "precious")
     files = attached.owners_files(k8s)
     api_server = kubelet.api_server(node)
 
@@ -32,23 +32,25 @@ def test_the_emptied_first_member_joins_again(k8s):
     until(lambda: execute(node, "ls /var/lib/etcd/member/wal 2>/dev/null; :"), "the empty member", pause=1.0)
     until(lambda: f"`{REJOIN}" in " ".join(attached.status(k8s)["advice"]), "the advice", pause=1.0)
 
-    # Until the old n1 is removed, the leader's messages may crash the empty member. After the removal it stays up,
-    # and `status` reports that it "runs as a cluster of its own".
+    # Until the old n1 is removed, the leader's messages may crash the empty member. After the removal it stays up.
     command = f"{REJOIN} --confirm {k8s.name} --allow serves-alone"
     attached.kill_after(k8s, "remove n1 *", command)
     until(
-        lambda: "of its own" in attached.status(k8s)["members"][0]["error"], "the cluster of one", pause=3.0
+        lambda: "serves-alone" in drive.run(k8s, "health", "-o", "json").codes,
+        "the cluster of one",
+        pause=3.0,
     )
     assert attached.reports_unfinished_run(k8s)
     attached.run(k8s, "health", code=exit_codes.FAILED)
 
-    rejoined = attached.run(k8s, command)
-    assert "stays in /var/lib/etcd/moved-aside." in rejoined.err
-    assert "none lost" in rejoined.out  # the canary has measured, beside the cluster of one
+    rejoined = attached.ends(k8s, 0, command)
+    assert "/var/lib/etcd/moved-aside." in rejoined.err
+    assert rejoined.json()["canary"]["acknowledged"]  # it has measured, beside the cluster of one
+    assert rejoined.json()["canary"]["lost"] == 0
     attached.await_healthy(k8s)
     kubelet.await_write(node)
     assert kubelet.api_server(node) != api_server  # the API server was restarted
     # `resourceVersion=0` reads from the API server's cache.
-    assert "precious" in execute(node, f"{CURL_CONFIG_MAPS}?resourceVersion=0")
+    assert "precious" in execute(node, f"{config_maps.CURL}?resourceVersion=0")
     assert execute(node, "ls /var/lib/etcd/moved-aside.*/member/snap/db")
     assert attached.owners_files(k8s) == files

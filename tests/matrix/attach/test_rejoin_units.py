@@ -76,8 +76,9 @@ def test_killed_runs_are_finished_although_the_unit_starts_in_between(lab3, tmp_
     command = f"{REJOIN} --confirm {lab3.name}"
     with attached_cluster(lab3, "percona", tmp_path):
         # n3 is healthy, so `-y` is not enough to replace it.
-        assert "is a healthy voter" in attached.run(lab3, f"{REJOIN} -y", code=exit_codes.USAGE).err
-        for step in ("run a temporary etcd*", "move * aside*"):
+        attached.ends(lab3, 0, f"{REJOIN} -n", codes="healthy-voter")
+        attached.ends(lab3, exit_codes.USAGE, f"{REJOIN} -y", codes="no-terminal")
+        for step in ("run a temporary etcd*", "move * aside*"):  # each is a step's title
             attached.kill_after(lab3, step, command)
             execute(lab3.nodes[2], "systemctl start --no-block etcd")
             assert attached.reports_unfinished_run(lab3)

@@ -44,7 +44,7 @@ def test_a_stopped_pod_is_started_only_with_its_data(k8s):
 
     # Without its data, the pod stays stopped.
     execute(node, "mv /var/lib/etcd/member /root/")
-    assert "n3 is not started" in str(run(k8s, "start -y", code=exit_codes.FAILED))
+    assert attached.ends(k8s, exit_codes.FAILED, "start -y").json()["stages"] == []
     # `ls` prints nothing, because the manifest was not put back. Then `mv` returns the data.
     assert not execute(node, "ls /etc/kubernetes/manifests; mv /root/member /var/lib/etcd/")
 
@@ -58,7 +58,7 @@ def test_a_pod_without_its_key_is_not_restarted(k8s):
     before = attached.processes(k8s)
     execute(k8s.nodes[1], 'mv "$1" "$1.away"', key)
     try:
-        assert f"{key} is missing" in run(k8s, "restart -y", code=exit_codes.REFUSED).err
+        assert key in attached.refused(k8s, "restart -y").out
     finally:
         execute(k8s.nodes[1], 'mv "$1.away" "$1"', key)
     assert attached.processes(k8s) == before

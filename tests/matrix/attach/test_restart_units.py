@@ -1,18 +1,17 @@
 """`restart` and `start` of members that run under the units of other tools, such as kubespray.
 
-Before a task stops a member, it makes a *trial*: it checks that etcd would accept the settings of its next start. The
-output calls this "check that etcd accepts", and says "not tried" if it was skipped. In the scripts here, $1 is the file to
-change.
+Before a task stops a member, it makes a *trial*: it checks that etcd would accept the settings of its next start. In the
+scripts here, $1 is the file to change.
 """
 
-import re
 from contextlib import contextmanager
 
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
+from etcdctl_remote.plan.steps.next_start import TryNextStart
 from tests import exit_codes
-from tests.cluster import adopting, attached
+from tests.cluster import adopting, attached, drive, killing
 from tests.cluster.attached import run
 from tests.cluster.installers import INSTALLERS, installed_cluster
 
@@ -72,6 +71,14 @@ def restart_refusal(lab):
     return " ".join(done.err.split())
 
 
+def assert_tried(lab, node, unit="etcd.service"):
+    """Assert by the journal that the last run has made the trial on this node. A skipped trial remarks on its unit."""
+    title = str(TryNextStart(node.name, unit, data="", wal="", cwd=""))
+    entries = [entry for entry in killing.last_run(lab) if entry.get("host") == node.name]
+    assert title in [entry["step"] for entry in entries if entry["event"] == "done"], entries
+    assert not [entry for entry in entries if entry["event"] == "said" and unit in entry["text"]]
+
+
 def test_three_members_restart_and_start(lab3, tmp_path):
     with attached_cluster(lab3, "kubespray", tmp_path) as node:
         # A unit that requires etcd must keep its process through the restart.
@@ -84,11 +91,11 @@ def test_three_members_restart_and_start(lab3, tmp_path):
 
         # A stopped member is not started with a dangerous setting, or without its data.
         execute(node, "systemctl stop etcd")
-        assert "quorum" in run(lab3, "restart -y --node n1", code=exit_codes.REFUSED).err
+        attached.refused(lab3, "restart -y --node n1", codes="too-few-voters")
         with edited_file(node, "/etc/etcd.env", 'echo ETCD_FORCE_NEW_CLUSTER=true >>"$1"'):
             assert "force-new-cluster" in str(run(lab3, "start -y", code=exit_codes.FAILED))
         execute(node, "mv /var/lib/etcd/member /root/")
-        assert "n3 is not started" in str(run(lab3, "start -y", code=exit_codes.FAILED))
+        assert attached.ends(lab3, exit_codes.FAILED, "start -y").json()["stages"] == []
         # `ls` prints nothing, because no new data was created. Then `mv` returns the old data.
         assert not execute(node, "ls /var/lib/etcd; mv /root/member /var/lib/etcd/")
         run(lab3, "start -y")
@@ -96,47 +103,47 @@ def test_three_members_restart_and_start(lab3, tmp_path):
 
 @pytest.mark.parametrize("name", sorted(INSTALLERS.keys() - {"kubespray"}))
 def test_the_trial_passes(lab1, tmp_path, name):
-    with attached_cluster(lab1, name, tmp_path):
-        # The trial of the next start was not skipped.
-        assert "not tried" not in str(run(lab1, f"restart --confirm {lab1.name}"))
+    with attached_cluster(lab1, name, tmp_path) as node:
+        run(lab1, f"restart --confirm {lab1.name}")
+        assert_tried(lab1, node, INSTALLERS[name].unit)
 
 
 def test_what_would_not_start_is_not_stopped(lab1, tmp_path):
     with attached_cluster(lab1, "kubespray", tmp_path) as node, extra_environment_file(node):
-        # Each case: the file, the script that breaks it, and words of the refusal.
-        for path, script, words in (
-            (UNIT, "sed -i '/^ExecStart/s/$/ --colour/' $1", "not defined: -colour"),
-            (UNIT, "sed -i '/^ExecStart/s/$/ --name=n1/' $1", "ETCD_NAME: conflicting"),
-            ("/etc/etcd.env", "echo ETCD_LISTEN_PEER_URLS=https://192.0.2.1:2380 >>$1", "no address of"),
-            ("/usr/local/bin/etcd", "rm $1", "does not exist"),
-            ("/srv/more.env", "rm $1", "does not exist"),
-            ("/etc/ssl/etcd/ssl/peer-key.pem", "rm $1", "no such file"),
+        # Each case: the file, the script that breaks it, and the values that the refusal names beside the file.
+        for path, script, *values in (
+            (UNIT, "sed -i '/^ExecStart/s/$/ --colour/' $1", "-colour"),
+            (UNIT, "sed -i '/^ExecStart/s/$/ --name=n1/' $1", "ETCD_NAME"),
+            ("/etc/etcd.env", "echo ETCD_LISTEN_PEER_URLS=https://192.0.2.1:2380 >>$1", "192.0.2.1"),
+            ("/usr/local/bin/etcd", "rm $1"),
+            ("/srv/more.env", "rm $1"),
+            ("/etc/ssl/etcd/ssl/peer-key.pem", "rm $1"),
         ):
             with edited_file(node, path, script):
-                output = restart_refusal(lab1)
-                assert path in output
-                assert words in output
+                assert list(drive.lines_with(restart_refusal(lab1), path, *values))
 
-        # In these cases the task `may`, which only says whether an act is safe, refuses with the same words.
-        for path, script, words in (
-            ("/etc/etcd.env", "echo ETCD_FORCE_NEW_CLUSTER=1 >>$1", "/etc/etcd.env sets force-new-cluster"),
-            ("/etc/etcd.env", "echo ETCD_DATA_DIR=/srv >>$1", "another data-dir"),
-            ("/etc/ssl/etcd/ssl/peer.pem", EXPIRE, "expired"),
+        # In these cases the task `may`, which only says whether an act is safe, refuses too.
+        for path, script, *values in (
+            ("/etc/etcd.env", "echo ETCD_FORCE_NEW_CLUSTER=1 >>$1", "/etc/etcd.env", "force-new-cluster"),
+            ("/etc/etcd.env", "echo ETCD_DATA_DIR=/srv >>$1", "data-dir"),
+            ("/etc/ssl/etcd/ssl/peer.pem", EXPIRE, "peer.pem"),
             ("/etc/etcd.env", "rm $1", "/etc/etcd.env"),
-            (UNIT, "ln -sf /dev/null $1", "is masked"),
+            (UNIT, "ln -sf /dev/null $1", "unmask"),
         ):
             with edited_file(node, path, script):
-                assert words in restart_refusal(lab1)
-                assert words in run(lab1, "may --act restart --node n1 -o json", code=exit_codes.REFUSED).out
+                assert list(drive.lines_with(restart_refusal(lab1), *values))
+                assert list(
+                    drive.lines_with(attached.refused(lab1, "may --act restart --node n1").out, *values)
+                )
 
 
 def test_an_edited_config_file_and_an_unloaded_unit(lab1, tmp_path):
     path = INSTALLERS["percona"].config
     with attached_cluster(lab1, "percona", tmp_path) as node:
         with edited_file(node, path, "echo 'max-wals: many' >>$1"):
-            assert re.search(f"max-wals.*{path}", restart_refusal(lab1))
+            assert list(drive.lines_with(restart_refusal(lab1), "max-wals", path))
         with edited_file(node, path, "cp -a /var/lib/etcd /data; echo 'data-dir: /data' >>$1"):
-            assert "runs with /var/lib/etcd" in restart_refusal(lab1)
+            assert list(drive.lines_with(restart_refusal(lab1), "data-dir", "/var/lib/etcd"))
         execute(node, "rm -r /data")
 
         # A restart loads a unit that was edited without a `daemon-reload`.
@@ -155,9 +162,8 @@ def test_the_trial_needs_no_data_directory(lab3, tmp_path):
     with attached_cluster(lab3, "percona", tmp_path) as node, edited_file(node, UNIT, needs_data):
         run(lab3, "backup")
         execute(node, "systemctl stop etcd; rm -r /var/lib/etcd")
-        output = str(run(lab3, f"restore --from latest --confirm {lab3.name}"))
-        assert f"{node.name} | check that etcd accepts" in output
-        assert "not tried" not in output
+        run(lab3, f"restore --from latest --confirm {lab3.name}")
+        assert_tried(lab3, node)
 
 
 def test_the_trial_needs_no_room_on_the_data_disk(lab3, tmp_path):
@@ -168,10 +174,8 @@ def test_the_trial_needs_no_room_on_the_data_disk(lab3, tmp_path):
         execute(node, "systemctl stop etcd")
         execute(node, fill, "/var/lib/etcd")
         try:
-            output = str(run(lab3, f"restore --from latest --confirm {lab3.name}", code=exit_codes.REFUSED))
+            refusal = attached.refused(lab3, f"restore --from latest --confirm {lab3.name}")
         finally:
             execute(node, "umount /var/lib/etcd; systemctl start etcd")
-        assert f"{node.name} | check that etcd accepts" in output
-        assert "not tried" not in output
-        # The full disk is refused only after the trial has run.
-        assert "has 0 KiB free" in output.partition("check that etcd accepts")[2]
+        assert_tried(lab3, node)  # the full disk is refused only after the trial has run
+        assert " 0 KiB" in refusal.out

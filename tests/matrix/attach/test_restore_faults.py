@@ -11,6 +11,7 @@ from etcdctl_remote.features.lab.model import each
 from tests import exit_codes
 from tests.cluster import attached
 from tests.cluster.attached import changed_after_backup, run
+from tests.cluster.follow_advice import commands_in
 
 pytestmark = pytest.mark.cluster
 
@@ -43,14 +44,15 @@ def undo(lab3):
 def test_an_undo_reaches_back_before_a_restore_that_failed_on_one_host(lab3, etcdctl, restore, undo):
     execute(lab3.nodes[2], FAIL_NEXT_START)
     run(lab3, restore, code=exit_codes.FAILED)
-    advice_after_failure = attached.status(lab3)["advice_codes"]
-    assert "has not finished" in run(lab3, "check", code=exit_codes.FAILED).err
+    after_failure = attached.status(lab3)
+    ways_to_finish = commands_in(after_failure["advice"][0])
+    assert set(ways_to_finish) <= set(run(lab3, "check", code=exit_codes.FAILED).commands)
 
     execute(lab3.nodes[2], f"rm {DROP_IN}; systemctl daemon-reload")
     run(lab3, restore)
     run(lab3, undo)
     assert etcdctl("get", "precious") == "later"
-    assert advice_after_failure == ["restore-unfinished", "unhealthy"]
+    assert after_failure["advice_codes"] == ["restore-unfinished", "unhealthy"]
 
 
 def test_a_setting_that_etcd_would_reject_stops_no_member(lab3, etcdctl, restore):
@@ -63,9 +65,9 @@ def test_a_setting_that_etcd_would_reject_stops_no_member(lab3, etcdctl, restore
 
 def test_a_second_restore_that_has_changed_nothing_leaves_the_first_to_undo(lab3, etcdctl, restore, undo):
     run(lab3, restore)
-    attached.kill_after(lab3, "restore the snapshot *", restore)
+    attached.kill_after(lab3, "restore the snapshot *", restore)  # a step's title
     # The first undo only ends the killed restore. The second undoes the finished one.
-    assert "this run has replaced no data" in run(lab3, undo).out
+    run(lab3, undo)
     assert etcdctl("get", "precious") == "kept"
     run(lab3, undo)
     assert etcdctl("get", "precious") == "later"

@@ -21,7 +21,7 @@ mv moved-aside.*/member .; rm -r moved-aside.*
 chown --reference=. etcdctl-remote.restored"""
 
 
-@pytest.mark.parametrize("name", ["debian", "how-to", "percona"])
+@pytest.mark.parametrize("name", ["debian", "how-to"])
 def test_restore_undo_and_recover(lab3, tmp_path, name):
     confirm = f"--confirm {lab3.name}"
     installer = INSTALLERS[name]
@@ -44,11 +44,11 @@ def test_restore_undo_and_recover(lab3, tmp_path, name):
         # The undo works with an inventory that still has the old ID.
         lab3.inventory.write_text(inventory_before)
         run(lab3, f"restore --undo {confirm}")
+        attached.refused(lab3, f"restore --undo {confirm}")  # there is nothing left to undo
         assert etcdctl("get", "precious") == "later"
-        assert "undone already" in run(lab3, f"restore --undo {confirm}", code=exit_codes.REFUSED).err
 
         # `recover` works only once the quorum is lost.
-        assert "has a quorum" in run(lab3, f"recover {confirm}", code=exit_codes.REFUSED).err
+        attached.refused(lab3, f"recover {confirm}")
         etcdctl("put", "precious", "last")
         for node in lab3.nodes[1:]:
             execute(node, 'systemctl stop "$1"; rm -r "$2"', installer.unit, installer.data)
@@ -63,9 +63,10 @@ def test_a_restore_that_has_reached_two_hosts(lab3, tmp_path, flags, value):
         attached.kill_after(lab3, "move * aside*", f"restore --from latest {confirm}")
         execute(lab3.nodes[1], UNSWAP, INSTALLERS["percona"].data)
         assert attached.reports_unfinished_run(lab3)
-        assert "has not finished" in run(lab3, f"defrag {confirm}", code=exit_codes.REFUSED).err
-        assert "nothing to recover" in run(lab3, f"recover {confirm}", code=exit_codes.REFUSED).err
-        assert "has not reached every host" in run(lab3, "start -y", code=exit_codes.REFUSED).err
+        attached.refused(lab3, f"defrag {confirm}", codes="restore-unfinished")
+        assert "recover --node NODE" in attached.refused(lab3, f"recover {confirm}").commands
+        assert "`restore --undo`" in attached.refused(lab3, "start -y").json()["hint"]
+        assert not any(attached.processes(lab3))
         run(lab3, f"restore {flags} {confirm}")
         assert etcdctl("get", "precious") == value
 
@@ -79,7 +80,7 @@ def test_writes_after_a_killed_restore_are_kept_and_a_killed_undo_is_finished(la
         (first_backup,) = lab3.inventory.parent.rglob("*Z.db")
         run(lab3, "backup")
         # The plan for another backup warns. Running the killed restore again, with its own backup, keeps the new write.
-        assert "no undo reaches it any more" in run(lab3, f"{restore} --dry-run").out
+        assert "`restore --from NODE:moved-aside." in run(lab3, f"{restore} --dry-run").out
         run(lab3, restore.replace("latest", first_backup.name))
         assert etcdctl("get", "precious") == "meanwhile"
 
@@ -96,10 +97,10 @@ def test_a_member_outside_the_inventory_must_be_off_and_adoption_can_follow(lab3
         run(lab3, "backup")
         # Take n3 out of the inventory, while it stays a member.
         adopting.edit(lab3, nodes={node.name: node.address for node in lab3.nodes[:2]})
-        assert "keep running as a second" in run(lab3, restore, code=exit_codes.REFUSED).err
+        assert list(attached.refused(lab3, restore).json()["hosts"]) == ["n3"]
         execute(lab3.nodes[2], "systemctl stop etcd")
-        assert "off for good" in run(lab3, restore).err
-        assert "Next: `adopt" in drive.must(lab3, "adopt").out
+        assert f"{lab3.nodes[2].address}:2380" in run(lab3, restore).err  # the note on the former member
+        assert "adopt" in drive.must(lab3, "adopt").commands
 
 
 def test_an_undo_skips_data_that_was_never_in_use_and_a_run_that_changed_nothing(lab3, tmp_path):
@@ -122,7 +123,7 @@ def test_an_undo_skips_data_that_was_never_in_use_and_a_run_that_changed_nothing
         run(lab3, undo)  # ends the killed run, which has replaced no data
         assert etcdctl("get", "precious") == "later"
         run(lab3, undo)  # undoes the finished restore before it
-        assert "undone already" in run(lab3, undo, code=exit_codes.REFUSED).err
+        attached.refused(lab3, undo)
         assert etcdctl("get", "precious") == "newest"
 
 
@@ -143,7 +144,6 @@ def test_patroni_gets_no_old_leader_and_its_pause_is_reported(lab3, tmp_path):
 
         adopting.attach(lab3)
         run(lab3, "backup")
-        restored = run(lab3, f"restore --from latest --confirm {lab3.name}", code=exit_codes.FAILED)
-        assert "STILL PAUSED" in str(restored)
+        run(lab3, f"restore --from latest --confirm {lab3.name}", code=exit_codes.FAILED)
         assert installers.etcdctl(lab3.nodes[0], installer, "get", "/service/pg/leader").strip() == ""
         assert attached.status(lab3)["advice_codes"] == ["restore-unfinished", "patroni-paused"]

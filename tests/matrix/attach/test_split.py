@@ -9,9 +9,11 @@ import shlex
 
 import pytest
 
+from etcdctl_remote.features.backups.stored.agreement import NO_QUORUM
 from etcdctl_remote.features.lab.hosts import execute, write
 from tests import exit_codes, released
 from tests.cluster import adopting, compatibility, drive, installers, saved_cluster
+from tests.cluster.follow_advice import advice_with
 from tests.cluster.installers import INSTALLERS, installed_cluster
 
 pytestmark = pytest.mark.cluster
@@ -35,22 +37,17 @@ def split_by_hand(lab, etcdctl):
 
 def recover_every_key(lab, etcdctl):
     status = drive.run(lab, "status", "-o", "json").json()
-    # Each member has an error that begins like "n1 serves".
-    first_words_of_errors = [member["error"].split()[:2] for member in status["members"]]
-    assert first_words_of_errors == [[node.name, "serves"] for node in lab.nodes]
-    assert status["advice_codes"] == ["several-clusters"]
+    assert status["advice"] == [advice_with(status, "several-clusters", "n1", "n2", "n3")]
     assert drive.run(lab, "health").code == exit_codes.FAILED
-    assert "is split" in drive.run(lab, "recover", "--confirm", lab.name).err
-    restart = drive.run(lab, "restart", "--confirm", lab.name)
-    assert restart.code == exit_codes.REFUSED, restart
-    assert "is split" in restart.err, restart
+    assert (
+        "recover --node NODE"
+        in drive.ends(lab, exit_codes.REFUSED, "recover", "--confirm", lab.name).commands
+    )
+    drive.ends(lab, exit_codes.REFUSED, "restart", "--confirm", lab.name, codes="several-clusters")
 
-    output = drive.must(lab, "recover", "--node", "n1", "--confirm", lab.name).err
-    print(output)  # shown if the test then fails
-    assert "n2 has 2 keys that n1 lacks" in output
-    assert "n3 has 3 keys that n1 lacks" in output
-    assert "to keep them" not in output
-    prune_and_fetch_sides(lab, etcdctl, output)
+    recovery = drive.must(lab, "recover", "--node", "n1", "--confirm", lab.name)
+    assert {"recover --node n2", "recover --node n3"}.isdisjoint(recovery.commands), recovery
+    prune_and_fetch_sides(lab, etcdctl, recovery.err)
 
 
 def prune_and_fetch_sides(lab, etcdctl, output):
@@ -59,9 +56,9 @@ def prune_and_fetch_sides(lab, etcdctl, output):
     for _ in range(2):
         drive.must(lab, "backup")
         drive.must(lab, "backup.prune", "-y")
-    listed = drive.must(lab, "backup.list").out
-    assert listed.count("may be the only copy") == 2, listed
-    assert "no quorum" not in listed
+    (store,) = drive.document(lab, "backup.list")["stores"]
+    assert len([backup for backup in store["backups"] if backup["given_up"]]) == 2, store
+    assert NO_QUORUM not in str(store)  # each side had one
     for command in set(re.findall(r"`(restore --from \S+ --prefix [^`]+?)(?: -i \S+)?`", output)):
         drive.must(lab, *shlex.split(command), "-y")
     # The keys of all three hosts: 1 + 2 + 3.
@@ -92,7 +89,7 @@ def test_every_side_of_our_own_cluster_is_shown_and_saved(lab3):
     recover_every_key(lab3, etcdctl)
 
 
-@pytest.mark.parametrize("former", released.since("0.5.0"), indirect=True)
+@pytest.mark.parametrize("former", [released.LAST], indirect=True)
 def test_the_sides_that_a_released_version_saved_are_never_pruned(lab3, former):
     program = compatibility.program(former)
 

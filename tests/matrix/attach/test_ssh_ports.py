@@ -8,6 +8,7 @@ from contextlib import ExitStack
 import pytest
 import yaml
 
+from tests import exit_codes
 from tests.cluster import drive
 from tests.cluster.installers import INSTALLERS, installed_cluster
 from tests.contract.relay import Relay
@@ -49,4 +50,5 @@ def test_the_inventories_keep_each_hosts_user_and_port(lab3, tmp_path):
 
         lab3.inventory.unlink()
         relay.die()  # the relay of the last host
-        assert "run the task again without that host" in drive.run(lab3, "attach", *flags).err
+        refusal = drive.ends(lab3, exit_codes.REFUSED, "attach", *flags)
+        assert list(refusal.json()["hosts"]) == [f"127.0.0.1:{relay.port}"]

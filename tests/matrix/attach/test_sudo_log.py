@@ -27,5 +27,5 @@ def test_tasks_name_the_setting_and_work_after_the_printed_fix(lab_factory, tmp_
         assert not secrets.ANY_PRIVATE_KEY.search(recorded)
         assert [task for task, done in runs.items() if "`log_output`" not in str(done)] == []
 
-        execute(node, re.search("run `(sudo sh .*)`", runs["status"].err)[1])
+        execute(node, re.search("`(sudo sh .*)`", runs["status"].err)[1])
         attached.await_healthy(lab)

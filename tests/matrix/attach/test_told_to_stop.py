@@ -10,6 +10,7 @@ import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import adopting, attached, drive
+from tests.cluster.follow_advice import commands_in
 from tests.cluster.installers import INSTALLERS, installed_cluster
 from tests.waiting import until
 
@@ -28,6 +29,10 @@ def evidence_by_code(lab):
     }
 
 
+def first_number(text):
+    return int(re.search(r"\b\d+\b", text)[0])
+
+
 @pytest.mark.parametrize("version", ["3.6.18", "3.4.23"])
 def test_signals_are_counted_while_an_attached_member_is_up_and_forgotten_once_they_end(
     lab_factory, tmp_path, version
@@ -42,12 +47,11 @@ def test_signals_are_counted_while_an_attached_member_is_up_and_forgotten_once_t
         status = attached.status(lab)
         evidence = evidence_by_code(lab)
         assert (status["state"], status["advice_codes"]) == ("degraded", ["told-to-stop"]), evidence
-        assert "n1 was told to stop 3 times" in status["advice"][0]
-        assert "was told to stop 3 times" in evidence["told-to-stop"]
+        assert first_number(status["advice"][0]) == first_number(evidence["told-to-stop"]) == 3
         assert "crashing" not in evidence
         # The advice has one shell command, which shows the stops in etcd's log.
-        (command,) = re.findall("`(.+?)`", status["advice"][0])
-        assert "shutting down" in execute(node, command)
+        (command,) = commands_in(status["advice"][0])
+        assert "shutting down" in execute(node, command)  # etcd's words
         attached.await_healthy(lab)
 
 
@@ -62,11 +66,11 @@ def test_our_own_restarts_are_no_finding_but_those_of_a_timer_and_a_signal_are(l
     assert "told-to-stop" not in evidence_by_code(lab)
 
     execute(node, RESTART_LOOP)
-    (advice,) = drive.document(lab, "status")["advice"]
-    assert re.match("n1 was told to stop 3 times .* through systemd", advice)
+    status = drive.document(lab, "status")
+    assert (status["advice_codes"], first_number(status["advice"][0])) == (["told-to-stop"], 3)
 
     # Our unit does not restart an etcd that ended cleanly, so the member stays down until `start`.
     execute(node, f"sleep 3; {SIGNAL}")
-    assert re.search("was told to stop 1 time .* by a signal", evidence_by_code(lab)["told-to-stop"])
+    assert first_number(evidence_by_code(lab)["told-to-stop"]) == 1
     drive.must(lab, "start", "--yes")
     assert drive.document(lab, "status")["advice"] == []

@@ -41,12 +41,11 @@ def test_a_full_database_is_reported_with_the_quota_in_force_and_its_file(
         # Raise the quota from 2 MiB to 4 GB in the file, but do not restart etcd.
         execute(node, 'sed -i s/2097152/4000000000/ "$1"', installer.config)
         adopting.attach(lab)
-        error = attached.run(
-            lab, f"alarms.resolve --confirm {lab.name} -o json", code=exit_codes.FAILED
-        ).json()
+        error = attached.ends(lab, exit_codes.FAILED, f"alarms.resolve --confirm {lab.name}").json()
         # The quota of the running process, not the edited one.
-        assert error["hosts"]["n1"].endswith("of 2 MiB")
-        assert f"raise `quota-backend-bytes` in {installer.config}" in error["hint"]
+        assert " 2 MiB" in error["hosts"]["n1"]
+        assert "GiB" not in error["hosts"]["n1"]
+        assert list(drive.lines_with(error["hint"], "`quota-backend-bytes`", installer.config))
 
         execute(node, "systemctl restart etcd")
         attached.run(lab, f"alarms.resolve --confirm {lab.name}")

@@ -6,6 +6,7 @@ import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import adopting, attached, drive
+from tests.cluster.follow_advice import advice_with
 from tests.cluster.installers import INSTALLERS, installed_cluster
 
 pytestmark = pytest.mark.cluster
@@ -29,7 +30,7 @@ def test_tasks_act_with_the_groups_of_the_unit(lab3, tmp_path):
         attached.run(lab3, "restart -y")
 
         execute(lab3.nodes[0], 'systemctl stop "$1"', WITH_GROUPS.unit)
-        assert "cannot be read" not in " ".join(attached.status(lab3)["advice"])
+        assert "needs-repair" not in attached.status(lab3)["advice_codes"]
         attached.run(lab3, "start -y")
         attached.await_healthy(lab3)
 
@@ -39,9 +40,8 @@ def test_tasks_act_with_the_groups_of_the_unit(lab3, tmp_path):
 
         # Once no group of the unit may read the key, `status` says so.
         execute(lab3.nodes[0], "chgrp root /etc/etcd/cert/*-key.pem")
-        (advice,) = attached.status(lab3)["advice"]
-        assert advice.startswith("n1: /etc/etcd/cert/etcd-key.pem ")
-        assert "cannot be read by etcd's user" in advice
+        status = attached.status(lab3)
+        assert status["advice"] == [advice_with(status, "needs-repair", "n1", "/etc/etcd/cert/etcd-key.pem")]
 
 
 def test_adopt_says_that_our_unit_drops_the_groups(lab_factory, tmp_path):
@@ -49,5 +49,5 @@ def test_adopt_says_that_our_unit_drops_the_groups(lab_factory, tmp_path):
     with installed_cluster(lab, WITH_GROUPS, tmp_path):
         adopting.write_inventory(lab)
         adopted = drive.must(lab, "adopt", "--confirm", lab.name)
-        assert "SupplementaryGroups from adm keys to none" in adopted.err
+        drive.assert_line(adopted, "SupplementaryGroups", "adm keys")
         drive.assert_converged(lab)

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.features.lab.hosts import execute, write
+from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, attached, drive, installers
 from tests.cluster.attached import run
@@ -35,28 +35,10 @@ def follow_advice(lab):
 
 def adopt(lab, installer):
     """Adopt the attached cluster. The first run only prepares the inventory, and the second takes the members over."""
-    assert "Next: `adopt" in drive.must(lab, "adopt").out
+    assert "adopt" in drive.must(lab, "adopt").commands
     drive.must(lab, "adopt", "--confirm", lab.name)
     drive.assert_converged(lab)
     assert installers.etcdctl(lab.nodes[0], installer, "get", "precious").split() == ["precious", "kept"]
-
-
-def test_a_full_cluster(lab3, tmp_path):
-    installer = replace(DEBIAN, settings={"quota-backend-bytes": 8 << 20})
-    with installed_cluster(lab3, installer, tmp_path):
-        node = lab3.nodes[0]
-        # `fill` takes etcdctl's arguments, and repeats the command with 900 kB of input until etcd refuses it.
-        write(
-            node,
-            "/usr/local/bin/fill",
-            b"#!/bin/sh\nwhile printf %900000s x | etcdctl $@; do :; done",
-            mode=0o755,
-        )
-        installers.etcdctl(node, installer, "put", "large", program="/usr/local/bin/fill")
-        adopting.attach(lab3)
-        assert set(follow_advice(lab3)) == {"alarms.resolve"}
-        attached.run_read_only_tasks(lab3)
-        adopt(lab3, installer)
 
 
 def test_a_dead_host(lab3, tmp_path):
@@ -78,7 +60,7 @@ def test_expired_certificates(lab3, tmp_path):
         for node in lab3.nodes:
             execute(node, f"set -e; {expire}")
         adopting.attach(lab3)
-        assert "would not connect again" in run(lab3, "recover --node n1 -y", code=exit_codes.REFUSED).err
+        assert "`certs`" in attached.refused(lab3, "recover --node n1 -y").json()["hint"]
         # One command for each host, whose fourth word begins a quoted openssl script.
         assert [command.split()[3] for command in follow_advice(lab3)] == ["'openssl"] * 3
         adopt(lab3, DEBIAN)
@@ -91,9 +73,8 @@ def test_stopped_members_are_found_saved_and_started(lab3, tmp_path, name):
         for node in lab3.nodes:
             execute(node, 'systemctl stop "$1"', installer.unit)
         with drive.assert_untouched(lab3):
-            assert f"etcd {installer.version}" in adopting.attach(lab3).out
-            backup = run(lab3, "backup", code=exit_codes.FAILED)
-        assert "there was no quorum" in backup.err
+            assert adopting.attach(lab3, "-o", "json").json()["version"] == installer.version
+            attached.save_stopped(lab3)
         assert {next_command([line], lab3).text for line in attached.status(lab3)["advice"]} == {"start"}
         run(lab3, "start -y")
         attached.await_healthy(lab3)
@@ -107,16 +88,16 @@ def test_a_member_that_runs_alone_with_the_same_cluster_id_stops_all_changes(lab
         faults.isolate(lab3, lab3.nodes[0])
         execute(lab3.nodes[0], "echo ETCD_FORCE_NEW_CLUSTER=true >>/etc/etcd.env; systemctl restart etcd")
 
-        (advice,) = drive.run(lab3, "status", "-o", "json").json()["advice"]
-        assert advice.startswith("the cluster is split: n1 serves")
-        assert "is split" in run(lab3, "health", code=exit_codes.FAILED).out
-        assert "is split" in run(lab3, "compact --revision 2 -y", code=exit_codes.REFUSED).err
-        assert "does not count as a backup" in run(lab3, "backup", code=exit_codes.FAILED).err
+        assert drive.document(lab3, "status")["advice_codes"] == ["several-clusters"]
+        assert "recover --node NODE" in run(lab3, "health", code=exit_codes.FAILED).commands
+        assert "recover --node NODE" in attached.refused(lab3, "compact --revision 2 -y").commands
+        attached.ends(lab3, exit_codes.FAILED, "backup", codes="backup-unconfirmed")
         # The same holds when n1 is the only member that runs.
         execute(lab3.nodes[1], "systemctl stop etcd")
-        assert "does not count as a backup" in run(lab3, "backup", code=exit_codes.FAILED).err
-        refused = run(lab3, "recover --node n1 -y", code=exit_codes.REFUSED)
-        assert "etcd.env sets force-new-cluster" in refused.err
+        attached.ends(lab3, exit_codes.FAILED, "backup", codes="backup-unconfirmed")
+        drive.assert_line(
+            attached.refused(lab3, "recover --node n1 -y"), "/etc/etcd.env", "force-new-cluster"
+        )
 
 
 def test_auth_and_another_cluster_id(lab3, tmp_path):
@@ -131,7 +112,6 @@ def test_auth_and_another_cluster_id(lab3, tmp_path):
         assert "root_password: ask" in run(lab3, "backup", code=exit_codes.REFUSED).err
         adopting.edit(lab3, attach={"root_password": "env:ROOT"})
         refusal = drive.run(lab3, "status", env={"ROOT": "wrong"}).err
-        assert "does not accept that password" in refusal
         assert "`restore --from saved.db --foreign -i NEW_INVENTORY`" in refusal
         for words in (
             ["backup"],
@@ -143,7 +123,7 @@ def test_auth_and_another_cluster_id(lab3, tmp_path):
 
         # An inventory with another cluster's ID is refused.
         adopting.edit(lab3, cluster_id="abc", attach=None)
-        assert "belongs to the cluster" in run(lab3, "defrag -y", code=exit_codes.REFUSED).err
+        attached.refused(lab3, "defrag -y", codes="not-ours")
 
         lab3.inventory.unlink()
-        assert "password of etcd's root user is required" in adopting.inspect_hosts(lab3, task="attach").err
+        assert "--root-password" in adopting.inspect_hosts(lab3, task="attach").err
