@@ -110,12 +110,12 @@ def _file_changes(cluster, working):
         )
     for title, certificate in {
         "expired": client_certificate(cluster, days=PAST),
-        "not yet valid": client_certificate(cluster, days=FUTURE),
+        "valid only later": client_certificate(cluster, days=FUTURE),
         "of another CA": client_certificate(cluster, issuer=Certificate("other CA")),
         "of a CA with the same name": client_certificate(cluster, issuer=Certificate(CA_NAME)),
         "only for servers": client_certificate(cluster, usages=(SERVER,)),
         "without usages": client_certificate(cluster, usages=()),
-        "without a common name": client_certificate(cluster, name=""),
+        "with an empty CN": client_certificate(cluster, name=""),
     }.items():
         yield Change(f"a certificate {title}", working.with_certificate(certificate), (CERTIFICATE,))
 

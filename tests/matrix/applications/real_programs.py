@@ -1,5 +1,6 @@
 """A real Patroni and a real API server, each with a unit. Starting them shows whether their settings work."""
 
+import re
 import secrets
 import time
 from dataclasses import dataclass, field, replace
@@ -181,9 +182,15 @@ def program_log(cluster):
     return execute(cluster.client, _LOG)[-1500:]
 
 
-def check_from(cluster, *flags):
-    """Run `check --from` with the applications' host, and assert that the output has no password."""
-    done = drive.run(cluster.lab, "check", "--from", cluster.client.address, *flags)
+def check_from(cluster):
+    """Run `check --from … -o json` with the applications' host, and assert that the output has no password."""
+    done = drive.run(cluster.lab, "check", "--from", cluster.client.address, "-o", "json")
     assert done.code in (0, exit_codes.FAILED), done
     assert POSTGRES_PASSWORD not in done.out + done.err
     return done
+
+
+def passing_nodes(done, value):
+    """Name the members that pass in the row of `check --from` that has this value, such as a unit or a port."""
+    passed = (row["message"] for row in done.json()["result"] if row["result"] == "pass")
+    return [node for message in passed if value in message for node in re.findall(r"\bn\d\b", message)]

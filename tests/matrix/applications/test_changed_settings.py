@@ -19,7 +19,7 @@ from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import adopting
 from tests.lab.fixture_types import NEWEST
 from tests.matrix.applications.changes import ALIAS, Change, all_changes
-from tests.matrix.applications.real_programs import ApiServer, Patroni, check_from, program_log
+from tests.matrix.applications.real_programs import ApiServer, Patroni, check_from, passing_nodes, program_log
 from tests.reporting import SUMMARY_LINE
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(2 * 3600)]
@@ -54,12 +54,12 @@ def try_change(cluster, change):
     """Start the changed application, and check it twice: as it is then, and once it is stopped."""
     works = change.application.start(cluster)
     log = "" if works else program_log(cluster)[-400:]
-    running = check_from(cluster, "-o", "json")
+    running = check_from(cluster)
     execute(
         cluster.client,
         "systemctl kill -s KILL application; systemctl stop application; systemctl reset-failed",
     )
-    stopped = check_from(cluster, "-o", "json")
+    stopped = check_from(cluster)
     is_named = all(is_change_named(done.json()["findings"], change) for done in (running, stopped))
     outcome = Outcome(change, works, (running.code, stopped.code), is_named)
     print(
@@ -88,9 +88,9 @@ def test_check_names_what_breaks_an_application_and_fails_for_none_that_works(cl
     execute(cluster.client, 'echo "$1 $2" >>/etc/hosts', cluster.lab.nodes[0].address, ALIAS)
     for working in (Patroni.working(cluster), ApiServer.working(cluster)):
         assert working.start(cluster), program_log(cluster)
-        report = check_from(cluster, "-o", "json").json()
-        assert report["findings"] == []
-        assert f"the settings of {working.title} (application.service) fit n1, n2 and n3" in str(report)
+        done = check_from(cluster)
+        assert done.json()["findings"] == []
+        assert passing_nodes(done, "application.service") == ["n1", "n2", "n3"]
 
     changes = [change for change in all_changes(cluster) if CASES == "all" or re.search(CASES, str(change))]
     random.Random(seed).shuffle(changes)  # noqa: S311

@@ -12,18 +12,18 @@ from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import applications, drive
 from tests.cluster import declared_clients as clients
+from tests.matrix.applications.real_programs import passing_nodes
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
-def application_rows(report):
-    return [(row["result"], row["message"]) for row in report["result"] if row["check"] == "application"]
+def application_row(report):
+    (row,) = (row for row in report["result"] if row["check"] == "application")
+    return row
 
 
-def failed_check_output(lab):
-    done = drive.run(lab, "check", "--from", "apps")
-    assert done.code == exit_codes.FAILED, done
-    return done.out
+def failed_check(lab, codes):
+    return drive.ends(lab, exit_codes.FAILED, "check", "--from", "apps", codes=codes).out
 
 
 def test_a_fault_of_a_client_is_a_warning_in_check_and_fails_check_from(lab_factory):
@@ -37,38 +37,36 @@ def test_a_fault_of_a_client_is_a_warning_in_check_and_fails_check_from(lab_fact
 
         # All is well.
         report = drive.document(lab, "check")
-        assert application_rows(report) == [("pass", "it reaches n1")]
+        assert application_row(report)["result"] == "pass"
         (member,) = report["clients"]["members"]
         assert (member["certificate"], member["login"]) == (True, True)  # a client needs both
         assert member["apis"]["gateway"] == "answers"
         # The report has an etcdctl command that works as printed.
-        assert "is healthy" in execute(lab.node("n1"), f"{report['clients']['etcdctl']} 2>&1")
-        # From lines such as "the settings of Patroni (sql.service) fit n1": where each application's settings were read.
-        fitting = re.findall(
-            r"the settings of \S+ \((.*)\) fit n1", drive.must(lab, "check", "--from", "apps").out
-        )
-        assert sorted(fitting) == [
+        assert "is healthy" in execute(
+            lab.node("n1"), f"{report['clients']['etcdctl']} 2>&1"
+        )  # etcdctl's words
+        done = drive.ends(lab, 0, "check", "--from", "apps")
+        for origin in (
             "/etc/kubernetes/manifests/kube-apiserver.yaml",
             "kube-apiserver.service",
             "sql.service",
-        ]
+        ):
+            assert passing_nodes(done, origin) == ["n1"]
 
         # Patroni cannot read its key, until `deploy` repairs that.
         execute(host, 'chmod 600 "$1/client.key"', clients.directory(lab, "pg"))
-        ((grade, message),) = application_rows(drive.document(lab, "check"))
-        assert grade == "warn"
-        assert "Patroni cannot read" in message
-        assert drive.run(lab, "check", "--from", "apps").code == exit_codes.FAILED
+        row = application_row(drive.document(lab, "check"))
+        assert row["result"] == "warn"
+        assert "client.key" in row["message"]
+        failed_check(lab, "client-file")
         drive.deploy(lab)
         drive.must(lab, "check", "--from", "apps")
 
         # A parent directory is closed.
         execute(host, "chmod 700 /etc/etcd-clients")
-        assert "may not enter /etc/etcd-clients" in failed_check_output(lab)
+        assert re.search("/etc/etcd-clients(?!/)", failed_check(lab, "client-file"))
         execute(host, "chmod 755 /etc/etcd-clients")
 
         # etcd is down.
         execute(lab.node("n1"), "systemctl stop etcd")
-        stopped = failed_check_output(lab)
-        assert "etcd does not run on n1" in stopped, stopped
-        assert "has no quorum" in stopped, stopped
+        failed_check(lab, "client-endpoint no-quorum")

@@ -2,7 +2,7 @@
 
 `cluster` has three members that are installed by hand and then attached, and a fourth host, `cluster.client`, for the
 applications. An application's `start` returns whether it works. `check_from` runs `check --from` with that host, and
-`plant` leaves a program running on it.
+`plant_repeating` leaves a program running on it.
 """
 
 import re
@@ -14,36 +14,23 @@ import yaml
 from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, attached, drive
-from tests.lab.fixture_types import NEWEST
 from tests.matrix.applications.real_programs import (
     CONFIG,
     ApiServer,
     Patroni,
     check_from,
     client_certificate,
+    passing_nodes,
     program_log,
 )
 from tests.matrix.mistakes import oracle
-from tests.matrix.mistakes.hand_made import HandMade, plant
+from tests.matrix.mistakes.hand_made import HandMade, plant_repeating
 from tests.matrix.mistakes.setups import CA, CA_NAME, key_of
 from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
 
-# Runs its arguments twice a second, so that etcd keeps logging the rejection.
-REPEAT = 'while sleep 0.5; do "$@"; done'
-CURL = (
-    "curl",
-    "-sS",
-    "-m",
-    "5",
-    "--cacert",
-    CA,
-    "--cert",
-    oracle.CERTIFICATE,
-    "--key",
-    key_of(oracle.CERTIFICATE),
-)
+CURL = ("curl", "-sSm5", "--cacert", CA, "--cert", oracle.CERTIFICATE, "--key", key_of(oracle.CERTIFICATE))
 ROOT = "root:password-of-root"
 
 
@@ -53,79 +40,70 @@ def with_settings(cluster, **settings):
     return {name: setup.with_settings(changes) for name, setup in cluster.working.items()}
 
 
-def attach_working(cluster, version=NEWEST, style="variables", **settings):
-    """Install a working cluster with these settings, and attach it. `style` says how etcd gets its settings."""
-    cluster.create_working(version, style, with_settings(cluster, **settings))
-    adopting.attach(cluster.lab)
-
-
-def await_warning(cluster, *words):
-    """Wait until `status` warns in these words. The cluster stays healthy."""
-    advice = []
+def await_rejection(cluster, *values):
+    """Wait until `status` warns of a rejected client, with these values. The cluster stays healthy."""
 
     def is_warned():
         status = attached.status(cluster.lab)
         assert status["state"] == "healthy"
-        advice[:] = status["advice"]
-        return any(all(word in line for word in words) for line in advice)
+        coded = zip(status["advice_codes"], status["advice"], strict=True)
+        return any(
+            code == "client-rejected" and all(value in line for value in values) for code, line in coded
+        )
 
-    until(is_warned, lambda: advice, pause=1.0)
-    return advice
+    until(is_warned, f"no warning with {values}", pause=1.0)
 
 
-def assert_check_fails(cluster, *words):
+def assert_check_fails(cluster, code, *values):
     done = check_from(cluster)
-    print(done)
     assert done.code == exit_codes.FAILED, done
-    assert all(word in " ".join(done.out.split()) for word in words), done
+    texts = [str(finding) for finding in done.json()["findings"] if finding["code"] == code]
+    assert any(all(value in text for value in values) for text in texts), done
 
 
 def assert_works(cluster, application):
     assert application.start(cluster), program_log(cluster)
     done = check_from(cluster)
-    print(done)
     assert done.code == 0, done
-    assert f"the settings of {application.title}" in done.out, done
+    assert passing_nodes(done, application.title), done
 
 
-def run_advised(cluster, text, form=r"`(?P<line>[^`]+)` on (?P<host>n\d)"):
-    """Type the commands that a text has for its hosts."""
-    commands = list(re.finditer(form, " ".join(text.split())))
-    assert commands, text
-    return [
-        execute(cluster.whole_lab.node(command["host"]), f"{command['line']} 2>&1") for command in commands
-    ]
+def client_needs(cluster):
+    return attached.ends(cluster.lab, 0, "check").json()["clients"]
+
+
+def warnings_of_check(cluster):
+    return [row for row in attached.ends(cluster.lab, 0, "check").json()["result"] if row["result"] == "warn"]
 
 
 def test_an_api_server_without_certificates(cluster):
-    attach_working(cluster)
+    cluster.create_attached()
     working = ApiServer.working(cluster)
     assert not working.with_settings(certfile=None, keyfile=None).start(cluster)
 
     address = cluster.client.address
-    await_warning(
-        cluster, f"the client at {address}", "didn't provide a certificate", f"check --from {address}"
-    )
-    assert "didn't provide a certificate" in drive.run(cluster.lab, "diagnose").out
-    assert_check_fails(cluster, "kube-apiserver has no certificate", "--etcd-certfile", CA_NAME)
+    reason = "didn't provide a certificate"  # etcd's words
+    await_rejection(cluster, reason, f"check --from {address}")
+    assert reason in drive.run(cluster.lab, "diagnose").out
+    assert_check_fails(cluster, "wrong-certificate", "--etcd-certfile", CA_NAME)
     assert_works(cluster, working)
 
 
 def test_a_client_that_shares_no_tls_version_with_etcd(cluster):
-    attach_working(cluster, tls_min_version="TLS1.3")
+    cluster.create_attached(changed=with_settings(cluster, tls_min_version="TLS1.3"))
     url = f"{oracle.advertised_url(cluster, 'n1')}/version"
     for _ in range(3):  # etcd rejects some of our own probes, which must cause no warning
-        assert "version 1.3," in attached.run(cluster.lab, "check").out
+        assert client_needs(cluster)["members"][0]["tls_versions"] == ["TLSv1.3"]
         assert check_from(cluster).code == 0
     assert attached.status(cluster.lab)["advice"] == [], "our own probes were counted"
 
-    plant(cluster.client, "sh", "-c", REPEAT, "sh", *CURL, "--tls-max", "1.2", url)
-    await_warning(cluster, cluster.client.address, "unsupported versions", "share no TLS version")
+    plant_repeating(cluster.client, *CURL, "--tls-max", "1.2", url)
+    await_rejection(cluster, cluster.client.address, "unsupported versions")  # etcd's words
     assert "etcdserver" in execute(cluster.client, '"$@"', *CURL, "--tlsv1.3", url)
 
 
 def test_a_client_without_a_login_after_auth_was_turned_on(cluster):
-    attach_working(cluster)
+    cluster.create_attached()
     for words in (f"user add {ROOT}", "user grant-role root root", "auth enable"):
         oracle.etcdctl(cluster, *words.split())
     attach_section = yaml.safe_load(cluster.lab.inventory.read_text())["attach"]
@@ -137,115 +115,105 @@ def test_a_client_without_a_login_after_auth_was_turned_on(cluster):
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("ETCD_ROOT", password)
-        assert "a user: for gRPC the certificate's CN" in attached.run(cluster.lab, "check").out
+        assert all(member["login"] and member["certificate"] for member in client_needs(cluster)["members"])
         assert not patroni.start(cluster)
-        assert_check_fails(cluster, "auth is on", "common name", "without a CN")
+        assert_check_fails(cluster, "client-login", "etcd3.cert")
         assert not nameless.start(cluster)
-        assert_check_fails(cluster, "Patroni has no login", "etcd3.username")
+        assert_check_fails(cluster, "client-login", "etcd3.username")
         assert not nameless.with_settings(username="pg", password=password).start(cluster)
-        assert_check_fails(cluster, "its username is no user of etcd")
+        assert_check_fails(cluster, "client-login", "etcd3.username")
         assert_works(cluster, nameless.with_settings(username=user, password=password))
         assert password not in str(check_from(cluster))
 
         # The API server uses gRPC, where the certificate's common name is the user.
         assert not ApiServer.working(cluster).start(cluster)
-        assert_check_fails(cluster, 'common name "application" is no user of etcd')
+        assert_check_fails(cluster, "client-login", '"application"', "--etcd-certfile")
         write = oracle.etcdctl_words(oracle.advertised_url(cluster, "n1"), seconds=2)
-        plant(cluster.client, "sh", "-c", REPEAT, "sh", *write, "put", "a", "b")
-        await_warning(cluster, 'the user "application"', "permission denied")
+        plant_repeating(cluster.client, *write, "put", "a", "b")
+        await_rejection(cluster, '"application"', "permission denied")  # etcd's words
 
 
 def test_a_gateway_that_is_off_because_etcd_3_4_reads_a_file(cluster):
-    attach_working(cluster, version="3.4.23", style="file")
+    cluster.create_attached(version="3.4.23", style="file")
     request = (*CURL, "-d", '{"key": "YQ=="}', f"{oracle.advertised_url(cluster, 'n1')}/v3/kv/range")
     assert "404" in execute(cluster.client, '"$@"', *request)
 
-    done = attached.run(cluster.lab, "check")
-    fix = "set enable-grpc-gateway in /etc/etcd/etcd.yaml to true"
-    # One warning for each member.
-    assert len(list(drive.lines_with(done.out, "warn", "gateway is off", "APISIX", fix))) == 3
+    warnings = warnings_of_check(cluster)
+    assert [(row["node"], row["check"]) for row in warnings] == [
+        (name, "gateway") for name in cluster.working
+    ]
+    assert list(drive.lines_with(warnings[0]["message"], "enable-grpc-gateway", "/etc/etcd/etcd.yaml"))
     assert not Patroni.working(cluster).start(cluster)
-    assert_check_fails(cluster, "JSON gateway API, which is off", "enable-grpc-gateway")
+    assert_check_fails(cluster, "client-api", "enable-grpc-gateway")
 
     cluster.edit(with_settings(cluster, enable_grpc_gateway=True))
     attached.run_advised(cluster.lab, "restart")
     assert "revision" in execute(cluster.client, '"$@"', *request)
-    assert "0 warned" in attached.run(cluster.lab, "check").out
+    assert warnings_of_check(cluster) == []
     assert_works(cluster, Patroni.working(cluster))
 
 
 def test_patroni_with_the_section_for_v2(cluster):
-    attach_working(cluster)
+    cluster.create_attached()
     assert not replace(Patroni.working(cluster), section="etcd").start(cluster)
-    assert_check_fails(
-        cluster,
-        "uses etcd's v2 API",
-        f"etcd: ({CONFIG}:3)",
-        "rename that section to etcd3: and restart Patroni",
-    )
+    assert_check_fails(cluster, "client-api", f"{CONFIG}:3", "etcd3:")
     assert_works(cluster, Patroni.working(cluster))
 
 
 def test_a_single_member_that_advertises_localhost(cluster, release):
     cluster.wipe()
     single = HandMade(replace(cluster.whole_lab, nodes=(cluster.lab.nodes[0], cluster.client)), release)
-    attach_working(single)
+    single.create_attached()
     single.restart(with_settings(single, advertise_client_urls="https://localhost:2379"))
     patroni = Patroni.working(single)
     until(lambda: attached.status(single.lab)["leader"], "a leader")
     assert not patroni.start(single)
 
-    assert_check_fails(
-        single,
-        "n1 advertises https://localhost:2379",
-        "correct ETCD_ADVERTISE_CLIENT_URLS in /etc/etcd/etcd.env",
-    )
+    setting = ("ETCD_ADVERTISE_CLIENT_URLS", "/etc/etcd/etcd.env")
+    assert_check_fails(single, "client-endpoint", "https://localhost:2379", *setting)
     single.edit(single.working)
     attached.run_advised(single.lab, "restart")
     assert_works(single, patroni)
 
 
 def test_a_bare_etcdctl_on_a_member_with_tls(cluster):
-    attach_working(cluster)
+    cluster.create_attached()
     node = cluster.lab.nodes[0]
     assert "deadline exceeded" in execute(node, "/usr/local/bin/etcdctl member list 2>&1; :")
 
-    await_warning(
-        cluster, "127.0.0.1 (on n1)", "does not look like a TLS handshake", "says what a client needs"
-    )
-    output = attached.run(cluster.lab, "check").out
-    assert f'one from "{CA_NAME}" (in {CA})' in output
-    (answer,) = run_advised(cluster, output, form=r"on (?P<host>n\d), run `(?P<line>[^`]+)`")
-    assert "is healthy" in answer
+    await_rejection(cluster, "127.0.0.1", "does not look like a TLS handshake", "`check")  # etcd's words
+    needs = client_needs(cluster)
+    assert needs["members"][0]["client_cas"] == [CA_NAME]
+    assert "is healthy" in execute(node, f"{needs['etcdctl']} 2>&1")  # etcdctl's words
 
 
 def test_a_firewall_between_the_application_and_the_members(cluster):
-    attach_working(cluster)
+    cluster.create_attached()
     block_client = 'iptables -w -A INPUT -s "$1" -p tcp --dport 2379 -j DROP'
     execute(cluster.lab.nodes[0], block_client, cluster.client.address)
     one_blocked = check_from(cluster)
     assert one_blocked.code == 0, one_blocked
-    assert "reaches n2 and n3 on port 2379" in one_blocked.out, one_blocked
+    assert passing_nodes(one_blocked, "2379") == ["n2", "n3"], one_blocked
 
     for node in cluster.lab.nodes[1:]:
         execute(node, block_client, cluster.client.address)
-    all_blocked = check_from(cluster, "-o", "json")
+    all_blocked = check_from(cluster)
     assert all_blocked.code == exit_codes.FAILED, all_blocked
-    run_advised(cluster, all_blocked.json()["result"][0]["message"])
-    assert "reaches n1, n2 and n3 on port 2379" in check_from(cluster).out
+    for command, name in re.findall(r"`([^`]+)` on (n\d)", all_blocked.json()["result"][0]["message"]):
+        execute(cluster.lab.node(name), command)
+    assert passing_nodes(check_from(cluster), "2379") == ["n1", "n2", "n3"]
 
 
 def test_a_cause_outside_the_settings_is_shown_in_the_words_of_systemd_and_patroni(cluster):
-    attach_working(cluster)
+    cluster.create_attached()
     patroni = Patroni.working(cluster)
     assert not replace(patroni, options=(f"InaccessiblePaths={CONFIG}",)).start(cluster)
-    hidden = check_from(cluster).out
-    assert "application.service has failed" in hidden, hidden
-    assert "the sandbox of" in hidden, hidden
+    hidden = check_from(cluster)
+    assert "client-failing" in hidden.codes, hidden
+    assert "application.service" in str(hidden.json()["not_tried"]), hidden  # its sandbox
 
     without_ipv4 = replace(patroni, options=("RestrictAddressFamilies=AF_UNIX AF_NETLINK AF_INET6",))
     assert not without_ipv4.start(cluster)
-    blocked = check_from(cluster).out
-    assert re.search(r'Patroni logged .* ago: ".*Failed to get list of machines from https://', blocked), (
-        blocked
-    )
+    blocked = check_from(cluster)
+    assert "client-failing" in blocked.codes, blocked
+    assert "Failed to get list of machines from https://" in blocked.out, blocked  # Patroni's words

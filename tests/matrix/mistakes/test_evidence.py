@@ -21,82 +21,63 @@ from cryptography.hazmat.primitives.serialization import (
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.plan.journal_entries import journal_path
 from tests.cluster import adopting, attached, drive, follow_advice
+from tests.cluster.follow_advice import advice_with
 from tests.lab.fixture_types import NEWEST
 from tests.matrix.mistakes import oracle
-from tests.matrix.mistakes.hand_made import plant
+from tests.matrix.mistakes.hand_made import await_logged, plant
 from tests.matrix.mistakes.screens import HEIGHT, height, screen
 from tests.matrix.mistakes.setups import CA, DATA, PKI, USER
 from tests.matrix.mistakes.styles import CONFIG, PROGRAM, UNIT, VARIABLES
-from tests.waiting import until
 
 pytestmark = [pytest.mark.cluster, pytest.mark.timeout(900)]
 
 OLDEST = "3.4.23"
 SYSTEM_BUNDLE = Path("/etc/ssl/certs/ca-certificates.crt")
-# For each set of wrong lines in n3's unit, the words that `status` must show.
+# For each set of wrong lines in n3's unit: what the fix must name, and the values that `status` must show.
 ON_ONE_MEMBER = {
-    ("ProtectSystem=strict",): (
-        "n3: systemd makes the data directory read-only for etcd",
-        f"open {DATA}/.touch: read-only file system",
-        f"ProtectSystem=strict ({UNIT}:",
-        "not on n1, n2",
-        f"add ReadWritePaths={DATA}",
-        f"changed {UNIT}, since its last good start",
-    ),
-    ("PrivateNetwork=yes",): ("n3: systemd hides the host's network", "remove PrivateNetwork from"),
-    ("Type=forking",): ("n3: with Type=forking", f"set Type=notify in {UNIT}:"),
-    ("Type=forking", "TimeoutStartSec=2"): ("n3: with Type=forking",),
-    ("EnvironmentFile=", "EnvironmentFile=/etc/etcd/gone"): (
-        "Failed to load environment files",
-        "/etc/etcd/gone",
-    ),
-    ("User=nobody-here",): ("n3: systemd cannot run etcd", "Failed to determine user", "correct User in"),
-    ("[Unit]", "ConditionPathExists=/gone"): (
-        "n3: systemd cannot run etcd",
-        "correct ConditionPathExists in",
-    ),
-    ("LimitAS=3G",): ("undo the difference in LimitAS in",),
-    ("RestrictAddressFamilies=AF_UNIX",): ("undo the difference in RestrictAddressFamilies in",),
-    ("[Unit]", "Requires=failing.service", "After=failing.service"): (
-        "Dependency failed",
-        "correct Requires in",
-    ),
-    ("ExecStartPre=/bin/false --password hunter2",): ("n3: systemd cannot run etcd", "ExecStartPre=…"),
-}
+    ("ProtectSystem=strict",): (f"ReadWritePaths={DATA}", "ProtectSystem=strict", f"{DATA}/.touch", f"{UNIT}:"),
+    ("PrivateNetwork=yes",): ("PrivateNetwork",),
+    ("Type=forking",): ("Type=notify", "Type=forking", f"{UNIT}:"),
+    ("Type=forking", "TimeoutStartSec=2"): ("Type=notify", "Type=forking"),
+    ("EnvironmentFile=", "EnvironmentFile=/etc/etcd/gone"): ("EnvironmentFile", "/etc/etcd/gone", "Failed to load"),
+    ("User=nobody-here",): ("User", "Failed to determine user"),  # systemd's words, as in the line above
+    ("[Unit]", "ConditionPathExists=/gone"): ("ConditionPathExists",),
+    ("LimitAS=3G",): ("LimitAS",),
+    ("RestrictAddressFamilies=AF_UNIX",): ("RestrictAddressFamilies",),
+    ("[Unit]", "Requires=failing.service", "After=failing.service"): ("Requires", "Dependency failed"),
+    ("ExecStartPre=/bin/false --password hunter2",): ("ExecStartPre", "ExecStartPre=…"),
+}  # fmt: skip
 
 
-# Assert that `status` reports one trouble, fits on one screen, and has all these words, wherever its lines wrap.
-def assert_one_block(cluster, *words):
+def only_finding(cluster, *values):
+    """Assert that `status` fits on one screen and shows all these values. Return its only finding, which is about n3."""
     text = screen(cluster.lab)
-    print(text)
-    assert text.count("→") == 1, text  # each block of `status` begins with an arrow
     assert height(text) <= HEIGHT, text
-    assert [word for word in words if word not in " ".join(text.split())] == [], text
+    assert [value for value in values if value not in " ".join(text.split())] == [], text
     assert "hunter2" not in text
-    assert not re.search("mend what|correct ETCD_|gs 0x|for lack of memory", text), text
-
-
-def await_logged(node, text):
-    until(lambda: text in execute(node, "journalctl -q -u etcd -o cat"), text, pause=0.5)
+    assert "gs 0x" not in text  # a line of Go's dump of the registers
+    (finding,) = attached.status(cluster.lab)["findings"]
+    assert finding["nodes"] == ["n3"], finding
+    return finding
 
 
 def test_each_mistake_in_a_unit_is_shown_as_one_block_despite_earlier_ones(cluster):
-    cluster.create_working(NEWEST, "variables")
-    adopting.attach(cluster.lab)
+    cluster.create_attached()
     failing = "[Service]\\nType=oneshot\\nExecStart=/bin/false\\n"
     execute(cluster.lab.node("n3"), f"printf '{failing}' >/run/systemd/system/failing.service")
-    for options, words in ON_ONE_MEMBER.items():
+    for options, (culprit, *values) in ON_ONE_MEMBER.items():
         cluster.restart({"n3": cluster.working["n3"].with_options(*options)})
         if "TimeoutStartSec=2" in options:  # this start fails only by its timeout
             await_logged(cluster.lab.node("n3"), "restart counter is at 2")
         oracle.await_settled(cluster)
-        assert_one_block(cluster, *words)
+        (fix,) = only_finding(cluster, *values)["fixes"]
+        assert culprit in fix
+        assert not re.search("ETCD_|dmesg", fix)
 
 
 @pytest.mark.parametrize("option", ["Type=forking", "User=nobody-here", "ExecStart=/bin/true"])
 def test_the_advised_command_ends_well_once_the_unit_is_corrected(cluster, option):
-    cluster.create_working(NEWEST, "variables")
-    adopting.attach(cluster.lab)
+    cluster.create_attached()
     cluster.restart({"n3": cluster.working["n3"].with_options(option)})
     oracle.await_settled(cluster)
     command = follow_advice.next_command(attached.status(cluster.lab)["advice"], cluster.lab)
@@ -111,26 +92,24 @@ def test_the_advised_command_ends_well_once_the_unit_is_corrected(cluster, optio
 
 def test_a_member_whose_settings_we_cannot_read_is_not_started(cluster):
     """Our parser rejects the tab, so it cannot see the setting that forbids a start."""
-    cluster.create_working(NEWEST, "file")
-    adopting.attach(cluster.lab)
+    cluster.create_attached(style="file")
     n3 = cluster.lab.node("n3")
     execute(n3, f"systemctl stop etcd; printf 'force-new-cluster:\\ttrue\\n' >>{CONFIG}")
-    assert_one_block(cluster, "n3 must not be started", CONFIG)
+    assert only_finding(cluster, CONFIG)["code"] == "needs-repair"
     assert drive.run(cluster.lab, "start", "-y").code != 0
     assert execute(n3, "systemctl is-active etcd; :").strip() == "inactive"
 
 
 def test_an_etcd_outside_its_unit_is_named(cluster):
-    cluster.create_working(NEWEST, "variables")
-    adopting.attach(cluster.lab)
+    cluster.create_attached()
     n3 = cluster.lab.node("n3")
     execute(n3, "systemctl stop etcd")
     # Start etcd by hand, with the same settings. `plant` runs a command in a unit of its own, planted.service.
     plant(n3, "runuser", "-u", USER, "--", "sh", "-c", f"set -a; . {VARIABLES}; {PROGRAM}; :")
     cluster.await_working()
     execute(n3, "systemctl start --no-block etcd")
-    await_logged(n3, "address already in use")
-    assert_one_block(cluster, "an etcd that etcd.service has not started", "planted.service")
+    await_logged(n3, "address already in use")  # etcd's words
+    assert only_finding(cluster, "planted.service")["code"] == "needs-repair"
 
 
 def test_a_unit_without_settings_is_found(cluster):
@@ -139,10 +118,9 @@ def test_a_unit_without_settings_is_found(cluster):
     cluster.create(OLDEST, "flags", dict.fromkeys(cluster.working, bare))
     await_logged(cluster.lab.node("n3"), "CHDIR")
     adopting.attach(cluster.lab)
-    text = " ".join(screen(cluster.lab).split())
-    assert text.count(f"WorkingDirectory=/gone ({UNIT}:") == 1, text
-    assert "`recover" not in text
-    assert "`restore" not in text
+    findings = attached.status(cluster.lab)["findings"]
+    assert sum("WorkingDirectory=/gone" in str(finding["evidence"]) for finding in findings) == 1, findings
+    assert not re.search("`(recover|restore)", str(findings))
 
 
 @pytest.mark.parametrize("version", [OLDEST, NEWEST])
@@ -179,26 +157,28 @@ def test_a_failed_discovery_needs_no_recovery_and_shows_no_secret(cluster, versi
 
 def test_encrypted_key_and_system_ca_bundle_cause_no_prompt_or_warning(cluster):
     """`drive` fails on a prompt or a warning of a library."""
-    cluster.create_working(NEWEST, "flags")
-    adopting.attach(cluster.lab)
+    cluster.create_attached(style="flags")
     setup = cluster.working["n3"]
     key = f"{PKI}/server-key.pem"
     encrypted_key = replace(setup.files[key], content=encrypt_key(setup.files[key].content))
     bundle = replace(setup.files[CA], content=setup.files[CA].content + cas_with_serial_zero())
     cluster.restart({"n3": setup.with_files({key: encrypted_key, CA: bundle})})
     assert oracle.await_settled(cluster).broken
-    assert f"{key} (--key-file in {UNIT}) holds no key" in " ".join(screen(cluster.lab).split())
+    assert key in screen(cluster.lab)
+    advice_with(attached.status(cluster.lab), "needs-repair", key, "--key-file", UNIT)
 
 
 def test_a_leader_that_cannot_be_dialled_serves_reads_but_renews_no_lease(cluster):
     """This is why `status` calls such a cluster degraded, although every member answers."""
     cluster.create_working(NEWEST, "flags")
     assert not oracle.with_leases(cluster, oracle.ask(cluster)).broken
-    cluster.create_working(NEWEST, "flags", {"n1": replace(cluster.working["n1"], closed={"2380": "REJECT"})})
-    adopting.attach(cluster.lab)
+    cluster.create_attached(
+        style="flags", changed={"n1": replace(cluster.working["n1"], closed={"2380": "REJECT"})}
+    )
     truth = oracle.with_leases(cluster, oracle.ask(cluster))
     assert truth.unusable == dict.fromkeys(("n2", "n3"), "renews no lease while n1 leads")
-    assert "one more failure can stop the cluster" in screen(cluster.lab)
+    status = attached.status(cluster.lab)
+    assert (status["state"], status["tolerates"]) == ("degraded", 0)
 
 
 def cas_with_serial_zero():

@@ -8,7 +8,9 @@ from etcdctl_remote.features.lab import releases
 from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, attached, drive, follow_advice
+from tests.cluster.follow_advice import advice_with
 from tests.matrix.mistakes import oracle
+from tests.matrix.mistakes.hand_made import await_logged
 from tests.matrix.mistakes.setups import DATA
 from tests.matrix.mistakes.styles import VARIABLES
 from tests.waiting import until
@@ -23,8 +25,7 @@ journalctl -q --sync; journalctl -q --rotate --vacuum-time=1us"""
 @pytest.fixture
 def without_n3(cluster):
     """An attached cluster from which n3 was removed. Its etcd is stopped, and has no data."""
-    cluster.create_working(LAST_WITH_PROXY, "variables")
-    adopting.attach(cluster.lab)
+    cluster.create_attached(LAST_WITH_PROXY, "variables")
     (entry,) = (line for line in oracle.etcdctl(cluster, "member", "list").splitlines() if " n3," in line)
     execute(cluster.lab.node("n3"), f"systemctl stop etcd; rm -r {DATA}/member")
     change_members(cluster, "remove", entry.partition(",")[0])
@@ -37,6 +38,12 @@ def change_members(cluster, *words):
     until(lambda: execute(cluster.client, '"$@" 2>/dev/null; :', *command), "the member change", pause=0.5)
 
 
+def only_advice(cluster, code, *values):
+    status = attached.status(cluster.lab)
+    assert status["advice_codes"] == [code], status
+    return advice_with(status, code, *values)
+
+
 def assert_replacement_repairs(cluster):
     attached.run_advised(cluster.lab, "replace-node --name n3")
     cluster.await_working()
@@ -46,10 +53,9 @@ def test_a_member_that_is_added_again_with_the_state_new_gets_that_cause(without
     n3 = without_n3.lab.node("n3")
     change_members(without_n3, "add", "n3", f"--peer-urls=https://{n3.address}:2380")
     execute(n3, "systemctl start --no-block etcd")
-    until(lambda: "permanently removed" in execute(n3, "journalctl -q -u etcd"), "etcd's exit", pause=0.5)
+    await_logged(n3, "permanently removed")
 
-    (advice,) = attached.status(without_n3.lab)["advice"]
-    assert "initial-cluster-state existing. Here it is new" in advice
+    only_advice(without_n3, "never-started", "n3", "initial-cluster-state")
     assert_replacement_repairs(without_n3)
 
 
@@ -59,8 +65,7 @@ def test_a_proxy_is_not_taken_for_a_broken_member(without_n3):
     without_n3.edit({"n3": working.with_settings({"proxy": "on"})})
     execute(n3, "systemctl start etcd")
 
-    (advice,) = attached.status(without_n3.lab)["advice"]
-    assert f"only a proxy for the v2 API, because ETCD_PROXY in {VARIABLES} is on" in advice
+    only_advice(without_n3, "not-a-member", "ETCD_PROXY", VARIABLES)
     assert drive.run(without_n3.lab, "replace-node", "--name", "n3", "-y").code == exit_codes.REFUSED
 
     execute(n3, f"systemctl stop etcd; mv {DATA}/proxy {DATA}/proxy.old")
@@ -92,8 +97,8 @@ def test_a_member_that_waits_for_an_added_voter_names_that_voter(cluster):
     execute(n1, "systemctl stop etcd; systemctl start --no-block etcd")
     assert adopting.inspect_hosts(cluster.lab, nodes=[n1], task="attach").code == 0
 
-    first, *_ = attached.status(cluster.lab)["advice"]
-    assert f"the member at https://{n2.address}:2380 (listed, but never started)" in first
+    status = attached.status(cluster.lab)
+    assert status["advice"][0] == advice_with(status, "not-in-inventory", f"https://{n2.address}:2380")
     cluster.restart({"n2": joining})
     assert "kept" in oracle.etcdctl(cluster, "get", oracle.KEY)
 
@@ -107,8 +112,7 @@ def test_a_first_member_that_is_listed_on_the_loopback_is_named_and_recovered(cl
     assert adopting.inspect_hosts(cluster.lab, nodes=[n1, n2], task="attach").code == 0
     adopting.edit(cluster.lab, release={"archive": releases.pattern()})
 
-    advice = " ".join(attached.status(cluster.lab)["advice"])
-    assert "still has n1 at https://127.0.0.1:2380" in advice
+    advice_with(attached.status(cluster.lab), "new-address", "n1", "https://127.0.0.1:2380")
     attached.run_advised(cluster.lab, "recover")
     assert "kept" in oracle.etcdctl(cluster, "get", oracle.KEY)
 
@@ -134,10 +138,9 @@ def test_a_new_member_that_has_begun_its_own_cluster_is_told_to_join(without_n3)
     change_members(cluster, "add", "n3", f"--peer-urls=https://{n3.address}:2380")
     founder = cluster.working["n3"].with_settings({"initial-cluster-token": "another"})
     cluster.restart({"n3": founder})
-    until(lambda: "mismatch" in execute(n3, "journalctl -q -u etcd"), "another cluster ID", pause=0.5)
+    await_logged(n3, "mismatch")  # of the cluster IDs
 
-    (advice,) = attached.status(cluster.lab)["advice"]
-    assert f"set ETCD_INITIAL_CLUSTER_STATE in {VARIABLES} to existing" in advice
+    advice = only_advice(cluster, "first-identity", "ETCD_INITIAL_CLUSTER_STATE", VARIABLES, "existing")
     cluster.edit({"n3": founder.with_settings({"initial-cluster-state": "existing"})})
     execute(n3, follow_advice.next_command([advice], cluster.lab).text)
     cluster.await_working()
@@ -170,12 +173,11 @@ def test_the_last_member_with_the_keys_is_not_blamed_for_a_rebuilt_majority(clus
         execute(node, "systemctl start etcd")  # waits until it is ready
     adopting.attach(cluster.lab)
 
-    (advice,) = attached.status(cluster.lab)["advice"]
-    assert "n1 may have the only copy of your keys" in advice
+    advice = only_advice(cluster, "wrong-data", "n1", "`backup`")
     drive.must(cluster.lab, "backup")
     for node in nodes:
         execute(node, f"systemctl stop etcd; mv {DATA}/member {DATA}/member.new")
-    adopting.edit(cluster.lab, cluster_id=re.search('cluster_id to "([0-9a-f]+)"', advice)[1])
+    adopting.edit(cluster.lab, cluster_id=re.search('cluster_id.*?"([0-9a-f]+)"', advice)[1])
     next_advice = " ".join(attached.status(cluster.lab)["advice"])
     attached.run_advised(cluster.lab, re.search("`(recover.*?)`", next_advice)[1])
     cluster.await_working()

@@ -16,10 +16,15 @@ from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, attached, drive, slowness
 from tests.cluster.follow_advice import run_and_confirm
-from tests.lab.fixture_types import NEWEST
 from tests.matrix.mistakes import oracle
 from tests.matrix.mistakes.certificates import CLIENT, PAST, Certificate
-from tests.matrix.mistakes.hand_made import host_of, plant, remove_second_address
+from tests.matrix.mistakes.hand_made import (
+    await_logged,
+    host_of,
+    plant,
+    plant_repeating,
+    remove_second_address,
+)
 from tests.matrix.mistakes.mistake import word
 from tests.matrix.mistakes.setups import CA, CA_NAME, DATA, LOOPBACK, PKI, working_setups
 from tests.matrix.mistakes.verdicts import FIREWALL, LARGE_DATABASE, blames
@@ -33,15 +38,8 @@ LEAK_CONNECTIONS = "@held = map { IO::Socket::INET->new($ARGV[0]) or die } 1 .. 
 # Gives the oracle's key another value of four letters, only in this member's database.
 CHANGE_VALUE = f"""set -e; systemctl stop etcd
 sed -i "s/kept/$1/g" {DATA}/member/snap/db; systemctl start --no-block etcd"""
-# Runs its arguments twice a second.
-REPEAT = 'while sleep 0.5; do "$@"; done'
 # Matches "on each", "on n1" or "on n1, n2 and n3". The group is the text after "on".
 ON_HOSTS = re.compile(r"\bon (each|every|all|n\d(?:(?:, | and )n\d)*)\b", re.IGNORECASE)
-
-
-def attach_working(cluster, version=NEWEST, style="variables", changed=None):
-    cluster.create_working(version, style, changed)
-    adopting.attach(cluster.lab)
 
 
 def restart_broken(cluster, changed):
@@ -63,11 +61,6 @@ def assert_named(lines, *words):
     assert any(all(re.search(word(name), line) for name in words) for line in lines), "\n".join(lines)
 
 
-def await_logged(node, text, times=1):
-    count = 'journalctl -q -u etcd -o cat | grep -cF "$1"; :'
-    until(lambda: int(execute(node, count, text)) >= times, f"{text} in the journal", pause=0.5)
-
-
 def firewall_commands(lines, names):
     """Yield a host and a command for each advised iptables command.
 
@@ -82,7 +75,7 @@ def firewall_commands(lines, names):
 
 
 def test_members_behind_a_closed_peer_port_get_the_commands_that_open_it(cluster):
-    attach_working(cluster)
+    cluster.create_attached()
     restart_broken(
         cluster, {name: replace(setup, closed={"2380": "DROP"}) for name, setup in cluster.working.items()}
     )
@@ -102,22 +95,20 @@ def test_members_behind_a_closed_peer_port_get_the_commands_that_open_it(cluster
 
 def test_leaked_connections_fail_health_and_status_names_the_limit_and_their_source(cluster):
     limited = {name: replace(setup, limits={"LimitNOFILE": 1024}) for name, setup in cluster.working.items()}
-    attach_working(cluster, OLDEST, changed=limited)  # newer versions close a connection without a handshake
+    cluster.create_attached(OLDEST, changed=limited)  # newer versions close a connection without a handshake
     url = oracle.advertised_url(cluster, "n2")
     plant(cluster.client, "perl", "-MIO::Socket::INET", "-e", LEAK_CONNECTIONS, url.removeprefix("https://"))
     until(lambda: list(oracle.ask(cluster).unusable) == ["n2"], "n2 without room for a connection")
 
-    health = drive.run(cluster.lab, "health")
-    assert health.code == exit_codes.FAILED, str(health)
-    failures = [line for line in f"{health.out}{health.err}".splitlines() if "successfully" not in line]
-    assert_named(failures, url)
+    endpoints = drive.ends(cluster.lab, exit_codes.FAILED, "health").json()["endpoints"]
+    assert url in [endpoint["endpoint"] for endpoint in endpoints if not endpoint["healthy"]]
     assert_named(advice(cluster), "n2", "LimitNOFILE", cluster.client.address)
 
 
 @pytest.fixture
 def rebuilt(cluster):
     """n3 has no data, and its certificates come from a new CA with the name of the old one."""
-    attach_working(cluster)
+    cluster.create_attached()
     hosts = [setup.host for setup in cluster.working.values()]
     new_setups = working_setups(hosts, host_of(cluster.client), Certificate(CA_NAME))
     execute(cluster.lab.node("n3"), 'systemctl stop etcd; rm -r "$1"', DATA)
@@ -142,16 +133,12 @@ def test_replace_node_refuses_a_host_with_a_new_ca_before_it_changes_the_members
 
 @pytest.mark.parametrize("task", ["status", "diagnose"])
 def test_an_application_with_an_expired_certificate_is_named_by_its_address(cluster, task):
-    attach_working(cluster)
+    cluster.create_attached()
     path = f"{PKI}/expired.pem"
     cluster.give_client(path, Certificate("billing", cluster.ca, usages=(CLIENT,), days=PAST))
-    read_command = [
-        *oracle.etcdctl_words(oracle.advertised_url(cluster, "n2"), seconds=1, certificate=path),
-        "get",
-        oracle.KEY,
-    ]
-    plant(cluster.client, "sh", "-c", REPEAT, "sh", *read_command)
-    await_logged(cluster.lab.node("n2"), "certificate has expired", times=10)
+    etcdctl = oracle.etcdctl_words(oracle.advertised_url(cluster, "n2"), seconds=1, certificate=path)
+    plant_repeating(cluster.client, *etcdctl, "get", oracle.KEY)
+    await_logged(cluster.lab.node("n2"), "certificate has expired", times=10)  # etcd's words
 
     report = drive.run(cluster.lab, task, "-o", "json").json()
     lines = report["advice"] if task == "status" else [str(finding) for finding in report["findings"]]
@@ -159,26 +146,21 @@ def test_an_application_with_an_expired_certificate_is_named_by_its_address(clus
 
 
 def test_a_flag_that_is_also_a_variable_is_named_on_3_4(cluster):
-    attach_working(cluster, OLDEST, "flags")
+    cluster.create_attached(OLDEST, "flags")
     restart_broken(cluster, {"n3": replace(cluster.working["n3"], variables={"ETCD_DATA_DIR": DATA})})
     await_logged(cluster.lab.node("n3"), "ETCD_DATA_DIR")
     assert_named(advice(cluster), "n3", "ETCD_DATA_DIR")
 
 
 def test_a_disk_that_has_stalled_is_named_on_3_4(cluster):
-    attach_working(cluster, OLDEST, "flags")
+    cluster.create_attached(OLDEST, "flags")
     node = cluster.lab.node("n3")
-    write_command = [
-        *oracle.etcdctl_words(oracle.advertised_url(cluster, "n1"), seconds=2),
-        "put",
-        "load",
-        "x" * 2000,
-    ]
-    plant(cluster.client, "sh", "-c", REPEAT, "sh", *write_command)
+    etcdctl = oracle.etcdctl_words(oracle.advertised_url(cluster, "n1"), seconds=2)
+    plant_repeating(cluster.client, *etcdctl, "put", "load", "x" * 2000)
     with slowness.stalling_disk(cluster.lab, node):
         time.sleep(30)
     execute(cluster.client, "systemctl stop planted")
-    await_logged(node, "sync duration of")
+    await_logged(node, "sync duration of")  # etcd's words
     cluster.await_working()
 
     done = drive.run(cluster.lab, "diagnose", "-o", "json")
@@ -208,7 +190,7 @@ def test_deploy_refuses_to_advertise_an_address_on_which_etcd_would_not_listen(l
 
 
 def test_restart_takes_up_an_edited_unit_without_a_quorum_and_without_a_reload(cluster):
-    attach_working(cluster, style="flags")
+    cluster.create_attached(style="flags")
     restart_broken(cluster, listening_on_loopback(cluster))
     cluster.edit(cluster.working)
     assert execute(cluster.lab.node("n1"), "systemctl show -P NeedDaemonReload etcd").strip() == "yes"
@@ -225,7 +207,7 @@ def test_check_tells_a_broken_attached_cluster_from_a_healthy_one_and_changes_no
         assert (adopting.files(cluster.lab), attached.processes(cluster.lab)) == before
         return done
 
-    attach_working(cluster)
+    cluster.create_attached()
     healthy = check()
     assert healthy.code == 0, str(healthy)
 
@@ -235,7 +217,7 @@ def test_check_tells_a_broken_attached_cluster_from_a_healthy_one_and_changes_no
 
 
 def test_a_port_that_was_set_after_the_start_is_named_and_restart_follows_it(cluster):
-    attach_working(cluster)
+    cluster.create_attached()
     url = f"https://{cluster.lab.node('n3').address}:20120"
     new_port = {"listen-client-urls": url, "advertise-client-urls": url}
     cluster.edit({"n3": cluster.working["n3"].with_settings(new_port)})
@@ -247,15 +229,13 @@ def test_a_port_that_was_set_after_the_start_is_named_and_restart_follows_it(clu
 
 
 def test_recover_refuses_members_that_all_run_and_names_one_to_rebuild_from(cluster):
-    attach_working(cluster)
+    cluster.create_attached()
     restart_broken(cluster, listening_on_loopback(cluster))
-    done = drive.run(cluster.lab, "recover", "--confirm", cluster.lab.name)
-    assert done.code == exit_codes.REFUSED, str(done)
+    done = drive.ends(cluster.lab, exit_codes.REFUSED, "recover", "--confirm", cluster.lab.name)
     assert re.search(r"`recover --node n[123]\b", done.err), str(done)
 
     for name in ("n2", "n3"):
         execute(cluster.lab.node(name), CHANGE_VALUE, f"at{name}")
-    in_doubt = drive.run(cluster.lab, "recover", "--confirm", cluster.lab.name)
-    assert in_doubt.code == exit_codes.REFUSED, str(in_doubt)
-    assert "no member's data is clearly the best" in in_doubt.err
+    in_doubt = drive.ends(cluster.lab, exit_codes.REFUSED, "recover", "--confirm", cluster.lab.name)
+    assert "recover --node NODE" in in_doubt.commands
     assert not re.search(r"`recover --node n[123]\b", in_doubt.err)

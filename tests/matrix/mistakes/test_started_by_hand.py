@@ -25,13 +25,13 @@ def test_its_settings_are_read_from_its_process_and_no_task_stops_it(cluster):
     pid = execute(n1, START, f"--advertise-client-urls=http://{n1.address}:2379").strip()
     try:
         attach = adopting.inspect_hosts(lab, nodes=[n1], task="attach")
-        check = drive.run(lab, "check", "--from", cluster.client.address)
+        check = drive.run(lab, "check", "--from", cluster.client.address, "-o", "json")
         restart = drive.run(lab, "restart", "-y", "--confirm", lab.name)
     finally:
         execute(n1, 'kill "$1"', pid)
     assert f"{DATA}/default.etcd" in attach.out, attach
-    assert "listens only on http://localhost:2379" in check.out, check
-    assert "--listen-client-urls in the command that starts etcd" in check.out, check
+    assert "client-endpoint" in check.codes, check
+    assert list(drive.lines_with(check.out, "http://localhost:2379", "--listen-client-urls")), check
     assert restart.code == exit_codes.REFUSED, restart
 
 

@@ -8,7 +8,7 @@ from .mistake import Mistake, setting_names, word
 from .setups import CA_NAME, File, key_of
 
 EXPIRED = "expired"
-NOT_YET_VALID = "not yet valid"
+NOT_YET_VALID = "valid only later"
 OF_ANY_FILE = {
     "missing": lambda file: None,
     "empty": lambda file: replace(file, content=b""),
@@ -23,8 +23,8 @@ OF_A_CA = {
 OF_A_LEAF = {
     EXPIRED: lambda leaf, host: replace(leaf, days=PAST),
     NOT_YET_VALID: lambda leaf, host: replace(leaf, days=FUTURE),
-    "from another CA": lambda leaf, host: replace(leaf, issuer=Certificate("other CA")),
-    "from another CA of the same name": lambda leaf, host: replace(leaf, issuer=Certificate(CA_NAME)),
+    "signed by a second CA": lambda leaf, host: replace(leaf, issuer=Certificate("other CA")),
+    "signed by a second CA of the same name": lambda leaf, host: replace(leaf, issuer=Certificate(CA_NAME)),
     "without names": lambda leaf, host: replace(leaf, addresses=()),
     "for the second address": lambda leaf, host: replace(leaf, addresses=(host.second, *leaf.addresses[1:])),
     "only for servers": lambda leaf, host: replace(leaf, usages=(SERVER,)),
@@ -39,7 +39,7 @@ def mistakes(setup, other):
             yield Mistake(path, way, partial(_change_file, path, change), names, weight=0.5)
         certificate = setup.certificates.get(path)
         if certificate is None:  # the file is a key
-            yield Mistake(path, "a new key", partial(_change_file, path, _with_new_key), names)
+            yield Mistake(path, "a fresh key", partial(_change_file, path, _with_new_key), names)
             yield Mistake(path, "another member's", partial(_copy_from_other, [path]), names)
             continue
         for way, change in (OF_A_LEAF if certificate.issuer else OF_A_CA).items():

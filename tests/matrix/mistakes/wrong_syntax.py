@@ -9,7 +9,7 @@ SLIPS = {
     (UNIT, STYLES): {
         "no section": (r"\[Service\]\n", ""),
         "a mistyped key": ("ExecStart=", "ExecStrat="),
-        "an open quote": (r"(ExecStart=\S+)", r'\1 "'),
+        "an unclosed quote": (r"(ExecStart=\S+)", r'\1 "'),
         "a second command": (r"(?=\[Install\])", "ExecStart=/bin/true\n"),
     },
     (UNIT, ("flags",)): {
@@ -18,13 +18,13 @@ SLIPS = {
     },
     (VARIABLES, ("variables",)): {
         "export": ("(?m)^ETCD_", "export ETCD_"),
-        "an open quote": (r'"(?=\nETCD_LISTEN_CLIENT_URLS)', ""),
+        "an unclosed quote": (r'"(?=\nETCD_LISTEN_CLIENT_URLS)', ""),
         "a comment after a value": (r"(?=\nETCD_ELECTION_TIMEOUT)", " # milliseconds"),
     },
     (CONFIG, ("file",)): {
         "a tab": ("\n  cert-file", "\n\tcert-file"),
         "a missing colon": ("initial-cluster-state:", "initial-cluster-state"),
-        "an open quote": ("initial-cluster-token: ", 'initial-cluster-token: "'),
+        "an unclosed quote": ("initial-cluster-token: ", 'initial-cluster-token: "'),
         "an indented key": ("\ndata-dir", "\n  data-dir"),
     },
 }

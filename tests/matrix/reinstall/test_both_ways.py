@@ -11,6 +11,7 @@ import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import each
+from etcdctl_remote.observed.diagnosis.first_identity import FIRST_DATA
 from tests.cluster import adopting, attached, debian_packages, drive
 from tests.matrix.mistakes import oracle
 
@@ -43,8 +44,8 @@ def test_the_installation_is_mended(cluster, name):
     adopting.attach(cluster.lab)
     advice = " ".join(attached.status(cluster.lab)["advice"])
     assert failure.named in advice
-    # If the members have stored the mistake in their data, `status` must say that correcting the setting is not enough.
-    assert ("afterwards, because" in advice.lower()) == failure.keeps_identity
+    # If the members have stored the mistake in their data, `status` must also advise moving that data aside.
+    assert (FIRST_DATA in advice) == failure.keeps_identity
 
     cluster.edit(cluster.working)
     follow_status(cluster.lab)
@@ -88,7 +89,7 @@ def test_debians_package_is_mended_once_it_is_configured(debian_lab):
     each(lab.nodes, lambda node: execute(node, CONFIGURE, node.name, node.address, founders))
     lab.inventory.unlink()
     printed_command(adopting.attach(lab), "deploy --replace")
-    assert "identity of its first start" in " ".join(attached.status(lab)["advice"])
+    assert "first-identity" in attached.status(lab)["advice_codes"]
     follow_status(lab)
 
 

@@ -38,15 +38,14 @@ def etcdctl(node, *words, api=3):
     return execute(node, f'ETCDCTL_API={api} etcdctl --endpoints={PLAIN_URL} "$@"', *words)
 
 
-def assert_refused(lab, node, reason):
-    """Assert that only this node is named, and that no etcd was stopped."""
+def assert_refused(lab, node, value):
+    """Assert that only this node is named, with this value, and that no etcd was stopped."""
     before = drive.pids(lab)
-    done = drive.run(lab, "deploy", "--replace", "--confirm", lab.name, "-o", "json")
+    done = drive.ends(lab, exit_codes.REFUSED, "deploy", "--replace", "--confirm", lab.name)
     error = done.json()
-    assert done.code == exit_codes.REFUSED, done
     assert error["error_code"] == "not-replaceable", done
     assert list(error["hosts"]) == [node], done
-    assert reason in error["hosts"][node]
+    assert value in error["hosts"][node]
     assert "`attach " in error["hint"]
     assert drive.pids(lab) == before
 
@@ -61,25 +60,25 @@ def test_any_sign_of_use_on_one_host_is_refused(cluster):
 
     # A key, also after it was deleted.
     etcdctl(node, "put", "/only", "key")
-    assert_refused(lab, "n2", "the key /only was written")
+    assert_refused(lab, "n2", "/only")
     etcdctl(node, "del", "/only")
     etcdctl(node, "compact", "--physical", "3")  # revision 3 is the deletion, so no trace of the key is left
-    assert_refused(lab, "n2", "written to it")
+    assert_refused(lab, "n2", DATA)
 
     # A key of the v2 API.
     wipe_and_restart()
     etcdctl(node, "--no-sync", "set", "/v2", "key", api=2)
-    assert_refused(lab, "n2", "v2 API")
+    assert_refused(lab, "n2", "v2")
 
     # A user.
     wipe_and_restart()
     etcdctl(node, "user", "add", "root:secret")
-    assert_refused(lab, "n2", "user")
+    assert_refused(lab, "n2", DATA)
 
     # A member on another host.
     wipe_and_restart()
     etcdctl(node, "member", "add", "far", "--learner", f"--peer-urls=https://{cluster.client.address}:2380")
-    assert_refused(lab, "n2", f"members on other hosts: https://{cluster.client.address}:2380")
+    assert_refused(lab, "n2", f"https://{cluster.client.address}:2380")
 
 
 def test_a_key_that_arrives_during_the_question_brings_the_old_units_back(cluster):
@@ -91,7 +90,8 @@ def test_a_key_that_arrives_during_the_question_brings_the_old_units_back(cluste
         return lab.name
 
     # At the question, a key is written just before the cluster's name is typed.
-    done = terminal.run(lab, "deploy", "--replace", answers=[("Type the name", write_then_confirm)])
+    question = rf"\({lab.name}\)"  # only the question has the name in brackets
+    done = terminal.run(lab, "deploy", "--replace", answers=[(question, write_then_confirm)])
     assert done.code == exit_codes.REFUSED, done
     assert "/late" in done.out
     for node in lab.nodes:

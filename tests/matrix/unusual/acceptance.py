@@ -1,7 +1,6 @@
 """What the tasks must do on a cluster that is set up in an unusual way, and works."""
 
 from etcdctl_remote.features.lab.hosts import execute
-from tests import exit_codes
 from tests.cluster import adopting, attached, drive
 from tests.lab.fixture_types import NEWEST
 from tests.matrix.mistakes import oracle
@@ -52,10 +51,10 @@ def assert_tasks_pass(cluster):
     assert oracle.ask(cluster, seconds=5).unusable == {}
 
 
-def assert_restart_refused(cluster, *words):
-    """A dry run and a real one refuse with all these words, and stop no member."""
+def assert_restart_refused(cluster, *values):
+    """A dry run and a real one refuse, name all these values, and stop no member."""
     before = main_processes(cluster.lab)
     for flag in ("--dry-run", "-y"):
-        done = attached.run(cluster.lab, f"restart {flag}", exit_codes.REFUSED)
-        assert [word for word in words if word not in " ".join(done.err.split())] == []
+        refusal = attached.refused(cluster.lab, f"restart {flag}").out
+        assert [value for value in values if value not in refusal] == []
     assert main_processes(cluster.lab) == before

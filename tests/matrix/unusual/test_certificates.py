@@ -194,9 +194,9 @@ def test_one_ca_for_servers_and_another_for_clients(cluster):
 
     # None of the members' own certificates is accepted from a client, so each task asks for `attach.cert`.
     attached.remove_local_files(cluster.lab)
-    attaching = adopting.attach(cluster.lab)
-    assert "not serving" not in attaching.out
-    assert "`attach.cert`" in attaching.out
+    attaching = adopting.attach(cluster.lab, "-o", "json")
+    assert {member["state"] for member in attaching.json()["members"]} == {"unknown"}
+    assert "attach.cert" in attaching.commands
     status = attached.status(cluster.lab)
     assert status["state"] == "unknown"
     assert all("`attach.cert`" in line for line in status["advice"]), status["advice"]

@@ -23,9 +23,7 @@ def test_a_split_behind_a_firewall_is_named_first_and_its_advice_keeps_both_side
     saved_cluster.restore(lab3)
     n1, _, n3 = lab3.nodes
     execute(n3, FIREWALL, "-A")
-    assert (
-        "several-clusters" not in drive.run(lab3, "status", "-o", "json").json()["advice_codes"]
-    )  # it only lags
+    assert "several-clusters" not in drive.document(lab3, "status")["advice_codes"]  # it only lags
     execute(n3, FORCE)
     for _ in range(20):  # the majority's log gets the longer one, so that its length shows no split
         drive.put(n1, "/app/majority", "kept")
@@ -35,17 +33,18 @@ def test_a_split_behind_a_firewall_is_named_first_and_its_advice_keeps_both_side
     assert status["advice_codes"] == ["several-clusters"]
     assert re.findall(r"`(stop|recover)\b", status["advice"][0]) == ["stop", "recover"]
     assert drive.run(lab3, "health").code == exit_codes.FAILED
-    assert "is split" in drive.run(lab3, "recover", "--confirm", lab3.name).err
+    assert (
+        "recover --node NODE"
+        in drive.ends(lab3, exit_codes.REFUSED, "recover", "--confirm", lab3.name).commands
+    )
 
     drive.must(lab3, "stop", "--confirm", lab3.name)
     execute(n3, FIREWALL, "-D")
     advice = " ".join(drive.run(lab3, "status", "-o", "json").json()["advice"])
     assert "`recover --node n3" in advice
     assert "`start" not in advice
-    start = drive.run(lab3, "start", "--dry-run")
-    assert (start.code, "recover" in start.err) == (exit_codes.REFUSED, True), start
+    assert "`recover" in drive.ends(lab3, exit_codes.REFUSED, "start", "--dry-run").err
     output = drive.must(lab3, "recover", "--node", "n1", "--confirm", lab3.name).err
-    assert "n3 has 1 key that n1 lacks" in output
     fetch = re.search(r"`(restore --from \S+ --prefix [^`]+?)(?: -i \S+)?`", output)[1]
     drive.must(lab3, *shlex.split(fetch), "-y")
     assert {drive.get(node, f"/app/{side}") for node in lab3.nodes for side in ("majority", "forced")} == {

@@ -21,6 +21,5 @@ def test_check_accepts_a_firewall_that_admits_only_etcds_user(lab3, target):
 
     # Now block new connections for every user, also for etcd's.
     execute(n2, f"iptables -w -A OUTPUT -p tcp --dport 2380 --syn -j {target}")
-    blocked = drive.run(lab3, "check")
-    assert blocked.code == exit_codes.FAILED, blocked
-    assert "port 2380 of n1" in " ".join(blocked.out.split())
+    rows = drive.ends(lab3, exit_codes.FAILED, "check").json()["result"]
+    assert any("2380" in row["message"] and "n1" in row["message"] for row in rows if row["result"] == "fail")

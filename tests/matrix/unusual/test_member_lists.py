@@ -76,7 +76,7 @@ def restore_with_3_4(cluster, release):
     each(nodes, lambda node: execute(node, "systemctl start etcd"))
     move_by_hand(cluster, release, OLD_PATCH, "n1", "n2", "n3")
     for node in nodes:
-        until(lambda node=node: execute(node, AGREED_ON_3_5), "the cluster version 3.5", pause=0.3)
+        until(lambda node=node: execute(node, AGREED_ON_3_5), "an agreement on 3.5", pause=0.3)
     etcdctl(nodes[0], "put", "later", "kept")
     return former
 
@@ -129,13 +129,14 @@ def test_zombies_on_all_members_are_named_and_their_removal_by_hand_is_survived(
 
     def has_crashed():
         execute(lab.nodes[0], f"{ETCDCTL} 2>&1 || :", "member", "remove", min(zombies))
+        # etcd's words
         return "panic: failed to delete member" in execute(lab.nodes[0], "journalctl -u etcd -o cat")
 
     until(has_crashed, "a crash", pause=1.0)
     assert "`recover" in " ".join(attached.status(lab)["advice"])
     # A member crashes at each start, unless it had stored the entry as applied before its first crash.
     recovery = drive.run(lab, "recover", "--node", "n1", "--confirm", lab.name)
-    if "have elected a leader since the plan" in recovery.err:  # they are back, and it says to run it again
+    if recovery.code == exit_codes.REFUSED:  # they have elected a leader since the plan was made
         recovery = drive.run(lab, "recover", "--node", "n1", "--confirm", lab.name)
     if recovery.code:
         command = advised_recovery(recovery.err.rpartition("error")[2])

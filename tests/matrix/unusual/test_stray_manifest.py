@@ -5,6 +5,7 @@ import pytest
 from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import adopting, attached, kubelet
+from tests.cluster.follow_advice import advice_with
 from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
@@ -29,7 +30,7 @@ def test_a_manifest_that_wins_over_kubeadms_is_named_by_all_tasks(tmp_path):
 
         status = attached.status(lab)
         assert status["state"] != "healthy"
-        assert any("kubelet runs the stray manifest" in line for line in status["advice"])
+        advice_with(status, "needs-repair", "etcd.yaml.backup")
         assert "etcd.yaml.backup" in attached.run(lab, "check", exit_codes.FAILED).out
         assert "etcd.yaml.backup" in attached.run(lab, "may --node n1", exit_codes.REFUSED).out
 

@@ -3,6 +3,8 @@
 The fixture `cluster` is an etcd that was installed by hand. `cluster.edit` writes files without a reload or a restart.
 """
 
+import re
+
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
@@ -33,10 +35,12 @@ def run(lab, command):
     return done.code, " ".join(f"{done.out} {done.err}".split())
 
 
-def assert_all_name(lab, words, codes):
+def assert_all_name(lab, value, codes):
     """Run all tasks before any is judged, so that a failure shows them all."""
     runs = {command: run(lab, command) for command in codes}
-    seen = {command: (code, words in output) for command, (code, output) in runs.items()}
+    seen = {
+        command: (code, bool(re.search(rf"\b{value}\b", output))) for command, (code, output) in runs.items()
+    }
     assert seen == {command: (code, True) for command, code in codes.items()}
 
 
@@ -53,7 +57,7 @@ def assert_stray_is_named(lab, status):
         "may --node n2": exit_codes.REFUSED,
         "restart -y --node n2": exit_codes.REFUSED,
     }
-    assert_all_name(lab, f"process {stray}", codes)
+    assert_all_name(lab, stray, codes)
     assert status(lab)["state"] == "degraded"
 
     execute(n2, f"{NO_DROP_IN}; systemctl stop etcd")
@@ -62,7 +66,7 @@ def assert_stray_is_named(lab, status):
     # With `exec`, the stray is the main process of a unit, so it looks like a member that has moved there.
     stray = execute(n2, BY_HAND, "exec").strip()
     execute(n2, "systemctl start --no-block etcd")
-    assert_all_name(lab, f"process {stray}", {"status": 0, "restart -y --node n2": exit_codes.REFUSED})
+    assert_all_name(lab, stray, {"status": 0, "restart -y --node n2": exit_codes.REFUSED})
     assert status(lab)["state"] == "degraded"
     hand_back(lab)
 
@@ -81,7 +85,7 @@ def assert_edit_is_tried(lab):
     commands = ("may --node n2", "may --act stop --node n2", "restart -y --node n2")
     assert_all_name(lab, "ETCD_MAX_WALS", dict.fromkeys(commands, exit_codes.REFUSED))
     execute(n2, DROP_IN, "Environment=ETCD_MAX_WALS=7")
-    assert_all_name(lab, "yes: restart n2", {"may --node n2": 0})
+    assert drive.document(lab, "may", "--node", "n2")["answer"] == "yes"
     assert main_processes(lab) == before
     assert not execute(n2, "ls -d /run/etcdctl-remote*trial* /run/systemd/system/*trial* 2>/dev/null; :")
     execute(n2, NO_DROP_IN)
@@ -99,7 +103,7 @@ def test_our_member_with_a_broken_edit_and_then_with_a_stray_etcd(lab3):
     assert_edit_is_tried(lab3)
     assert_stray_is_named(lab3, lambda lab: drive.document(lab, "status"))
     stray = execute(lab3.node("n2"), BY_HAND, "timeout 200").strip()
-    assert_all_name(lab3, f"process {stray}", {f"destroy --confirm {lab3.name}": exit_codes.REFUSED})
+    assert_all_name(lab3, stray, {f"destroy --confirm {lab3.name}": exit_codes.REFUSED})
     hand_back(lab3)
 
 
@@ -120,7 +124,7 @@ def test_a_start_that_systemd_never_hears_of_is_no_success(cluster):
         lab, "NotifyAccess=all", {"status": 0, "check": exit_codes.FAILED, "start -y": exit_codes.FAILED}
     )
     assert attached.status(lab)["state"] == "degraded"
-    assert_all_name(lab, "systemd will stop etcd on n2", {"may --node n1": exit_codes.REFUSED})
+    attached.refused(lab, "may --node n1", codes="restarting")
 
     cluster.edit({"n2": behind_shell.with_options("NotifyAccess=all")})
     attached.run(lab, "restart -y --node n2")
