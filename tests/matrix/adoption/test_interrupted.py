@@ -56,9 +56,7 @@ def test_an_adoption_is_undone_half_way_and_at_the_end(lab_factory, tmp_path, na
             drive.must(lab, "adopt", "-y")
             old_file = installer.config or f"{installer.bin}/etcd"
             execute(lab.nodes[0], 'mv "$1" /srv/old', old_file)
-            assert (
-                old_file in drive.ends(lab, exit_codes.REFUSED, "adopt", "--undo", "-y").json()["hosts"]["n1"]
-            )
+            assert old_file in drive.ends(lab, exit_codes.REFUSED, "adopt", "--undo", "-y").hosts["n1"]
             execute(lab.nodes[0], 'mv /srv/old "$1"', old_file)
             drive.must(lab, "adopt", "--undo", "-y")
         assert adopting.managers(lab, installer) == ["theirs"] * 3

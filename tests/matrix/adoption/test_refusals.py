@@ -52,7 +52,7 @@ def test_unnamed_members_are_not_contacted_and_the_full_command_is_printed(lab):
 
 def test_a_member_that_is_down_or_a_lost_quorum_is_refused(lab):
     execute(lab.nodes[2], "systemctl stop etcd")
-    assert list(assert_refused(lab).json()["hosts"]) == [lab.nodes[2].address]
+    assert list(assert_refused(lab).hosts) == [lab.nodes[2].address]
     execute(lab.nodes[1], "systemctl stop etcd")
     assert_refused(lab, lab.nodes[0].address, "`help attached`", nodes=lab.nodes[:1])
 

@@ -129,11 +129,11 @@ def test_on_our_own_cluster_neither_a_stray_etcd_nor_a_wal_dir_costs_a_member(la
     )
     advice_with(status(lab), "not-ours", "n4", DATA)
     refusal = drive.ends(lab, exit_codes.REFUSED, "add-node", "--name", "n4", "-y")
-    assert refusal.json()["host_codes"] == {"n4": "not-ours"}
+    assert refusal.host_codes == {"n4": "not-ours"}
     assert not re.search("replace-node|restore", refusal.err)
 
     execute(n4, "systemctl stop stray")
     advice_with(status(lab), "not-a-member", "`add-node --name n4`")
     refusal = drive.ends(lab, exit_codes.REFUSED, "add-node", "--name", "n4", "-y")
-    assert refusal.json()["host_codes"] == {"n4": "unknown-data"}
+    assert refusal.host_codes == {"n4": "unknown-data"}
     execute(n4, f"rm -r {DATA}")

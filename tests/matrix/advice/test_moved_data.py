@@ -156,7 +156,7 @@ def test_a_directory_without_the_data_or_with_a_copy_is_refused(lab: Lab) -> Non
     drive.put(n1, "precious", "later")
     drive.edit(lab, paths=f"{{data: {SSD}}}")
     before = drive.pids(lab)
-    hosts = drive.ends(lab, exit_codes.REFUSED, "deploy", "-y").json()["hosts"]
+    hosts = drive.ends(lab, exit_codes.REFUSED, "deploy", "-y").hosts
     for name in ("n1", "n3"):
         assert DATA in hosts[name]  # where its data still is
     assert drive.pids(lab) == before
@@ -216,6 +216,6 @@ def test_other_files_beside_linked_data_are_never_touched(lab: Lab) -> None:
     n2 = lab.node("n2")
     move_data(lab, n2)
     execute(n2, f"mkdir {SSD}/postgres && chown root: {SSD} && chmod 777 {SSD}")
-    assert SSD in drive.ends(lab, exit_codes.REFUSED, "deploy", "-y").json()["hosts"]["n2"]
+    assert SSD in drive.ends(lab, exit_codes.REFUSED, "deploy", "-y").hosts["n2"]
     run_confirmed(lab, "destroy", "--delete-data")
     assert execute(n2, f"ls -A {SSD}; stat -c %a {SSD}").split() == ["postgres", "777"]

@@ -101,7 +101,7 @@ def test_a_member_that_still_runs_at_its_old_address_is_restarted(lab: Lab) -> N
     drive.edit_node(
         lab, "n2", f"{{host: {new_addresses['n2']}, address: {n2.address}, advertise: {dns_name(n2)}}}"
     )
-    assert n2.address in drive.ends(lab, exit_codes.REFUSED, "readdress").json()["hosts"]["n2"]
+    assert n2.address in drive.ends(lab, exit_codes.REFUSED, "readdress").hosts["n2"]
     publish(lab, new_addresses)
     assert follow_advice.follow(lab) == ["readdress"]
     drive.must(lab, "check")  # passes, although the hosts still list connections from the old address

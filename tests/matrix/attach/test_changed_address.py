@@ -154,7 +154,7 @@ def test_the_advice_moves_a_managed_member(lab_factory, by_hand):
     if by_hand:
         execute(node, EDIT_UNIT, old, node.address)
     else:
-        assert old in drive.ends(lab, exit_codes.REFUSED, "readdress").json()["hosts"]["n1"]
+        assert old in drive.ends(lab, exit_codes.REFUSED, "readdress").hosts["n1"]
     status = drive.document(lab, "status")
     assert status["state"] != "healthy"
     cause = ("wrong-certificate", "server.crt") if by_hand else ("new-address", old)

@@ -97,7 +97,7 @@ def test_a_member_outside_the_inventory_must_be_off_and_adoption_can_follow(lab3
         run(lab3, "backup")
         # Take n3 out of the inventory, while it stays a member.
         adopting.edit(lab3, nodes={node.name: node.address for node in lab3.nodes[:2]})
-        assert list(attached.refused(lab3, restore).json()["hosts"]) == ["n3"]
+        assert list(attached.refused(lab3, restore).hosts) == ["n3"]
         execute(lab3.nodes[2], "systemctl stop etcd")
         assert f"{lab3.nodes[2].address}:2380" in run(lab3, restore).err  # the note on the former member
         assert "adopt" in drive.must(lab3, "adopt").commands

@@ -51,4 +51,4 @@ def test_the_inventories_keep_each_hosts_user_and_port(lab3, tmp_path):
         lab3.inventory.unlink()
         relay.die()  # the relay of the last host
         refusal = drive.ends(lab3, exit_codes.REFUSED, "attach", *flags)
-        assert list(refusal.json()["hosts"]) == [f"127.0.0.1:{relay.port}"]
+        assert list(refusal.hosts) == [f"127.0.0.1:{relay.port}"]

@@ -26,7 +26,7 @@ BLOCK_PEERS = "iptables -w -I OUTPUT -p tcp --syn --dport 2380 -j REJECT"
 
 
 def assert_refused_for_the_firewall(lab, *words):
-    hosts = drive.ends(lab, exit_codes.REFUSED, *words).json()["hosts"]
+    hosts = drive.ends(lab, exit_codes.REFUSED, *words).hosts
     assert list(drive.lines_with(hosts["n3"], "2380", "`sudo iptables")), hosts
 
 
