@@ -5,7 +5,6 @@ from contextlib import closing, contextmanager
 import pytest
 
 from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.lock import hold
 from tests import exit_codes
@@ -72,7 +71,7 @@ def test_it_backs_up_prunes_and_renews_in_silence_and_names_a_dead_member(lab3, 
     assert "store-outdated" in finding_codes(outdated)
     assert drive.certificates(lab3) == renewed
 
-    execute(lab3.nodes[2], "systemctl stop etcd")
+    drive.stop_members(lab3.nodes[2])
     done = drive.run(lab3, "maintain", "-y")
     assert done.code == exit_codes.FAILED
     assert "n3" in done.out

@@ -38,7 +38,7 @@ def test_full_disks_are_refused_while_the_members_keep_running(
     faults.fill(second, "/var/lib/etcd", leave_kb=100 << 10)  # leaves 100 MiB
     pids = drive.pids(lab)
     refused = drive.ends(lab, exit_codes.REFUSED, "restore", "--from", "latest", "--confirm", lab.name)
-    assert list(refused.json()["hosts"]) == ["n2"]
+    assert list(refused.hosts) == ["n2"]
     assert drive.pids(lab) == pids
     faults.free(second, "/var/lib/etcd")
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)

@@ -37,7 +37,7 @@ def test_stopped_member_with_the_last_write_is_preferred_to_a_running_one(lab3):
     confirmed = drive.document(lab3, "backup")["name"]
 
     # n3 misses the last write, and is then the only member that runs.
-    execute(n3, "systemctl stop etcd")
+    drive.stop_members(n3)
     drive.put(n1, "last", "acknowledged")
     execute(n1, KILL)
     execute(n2, KILL)

@@ -108,7 +108,7 @@ def test_only_one_node_takes_the_backup_when_all_timers_fire(lab: Lab) -> None:
     assert set(results.values()) == {"success"}
 
     # With that member stopped, another node steps in.
-    execute(lab.node(taker), "systemctl stop etcd")
+    drive.stop_members(lab.node(taker))
     try:
         for name in results.keys() - {taker}:
             execute(lab.node(name), AWAIT_LEADER)

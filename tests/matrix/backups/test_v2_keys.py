@@ -20,7 +20,7 @@ def test_backup_and_salvage_warn_that_they_hold_no_v2_keys(lab_factory):
     drive.deploy(lab)
     execute(node, SET_LEADER)
     assert drive.document(lab, "backup")["warning_codes"] == ["v2-keys"]
-    execute(node, "systemctl stop etcd")
+    drive.stop_members(node)
     salvage = drive.document(lab, "recover", "--salvage", "--dry-run")
     dangers = dict(zip(salvage["danger_codes"], salvage["dangers"], strict=True))
     assert HOLDS_NO_V2 in dangers["rebuilds"]

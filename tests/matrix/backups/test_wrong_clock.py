@@ -37,7 +37,7 @@ def write_and_back_up(lab: Lab, ahead: timedelta, value: str) -> str:
 def assert_clock_is_refused(lab: Lab, ahead: timedelta, *words: str) -> None:
     refused = clocks.run(lab, ahead, *words, "-o", "json")
     assert refused.code == exit_codes.REFUSED, refused
-    assert list(refused.json()["hosts"]) == ["n1", "n2", "n3"]
+    assert list(refused.hosts) == ["n1", "n2", "n3"]
     assert "sudo timedatectl set-ntp true" in refused.commands
 
 

@@ -71,7 +71,7 @@ def test_expired_leaves_are_renewed_without_restarting_running_members(lab3: Lab
     # Give all members expired certificates, and stop n2.
     expire_leaves(lab3, cluster, store)
     stopped = lab3.nodes[1]
-    execute(stopped, "systemctl stop etcd.service")
+    drive.stop_members(stopped)
     pids = drive.pids(lab3)
     assert drive.run(lab3, "health").code == exit_codes.FAILED
     assert fault_verdicts(lab3) >= {"expired"}

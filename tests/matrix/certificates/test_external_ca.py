@@ -126,7 +126,7 @@ def revoke_with_external_crl(lab: Lab, authority: openssl.CaFiles, folder: Path)
 
 def awaited_requests(lab: Lab, *words: str) -> set[str]:
     """Run a task that must stop to wait for signatures, and return the requests that it names."""
-    return set(drive.ends(lab, exit_codes.REFUSED, *words).json()["hosts"])
+    return set(drive.ends(lab, exit_codes.REFUSED, *words).hosts)
 
 
 def sign_pending_requests(lab: Lab, authority: openssl.CaFiles, peer_authority: openssl.CaFiles) -> None:

@@ -63,7 +63,7 @@ def test_a_restore_that_ends_auth_is_a_danger_also_if_no_member_runs(lab_factory
     as_batch = (programs("3.6.18"), lab, tmp_path / "batch", "batch")
     assert not authorities.can_write(*as_batch)
 
-    execute(lab.nodes[0], "systemctl stop etcd")
+    drive.stop_members(lab.nodes[0])
     restore = ("restore", "--from", "latest", "--confirm", lab.name)
     assert_refused(lab, "lets-in", *restore)
     drive.must(lab, *restore, "--allow", "lets-in")

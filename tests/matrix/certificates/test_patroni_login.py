@@ -45,5 +45,5 @@ def test_patroni_section_has_a_login_only_while_auth_is_enabled(
         execute(node, f"etcdctl.sh {words}")
     assert login(*issue) == login(*export) == Login({"username", "password"}, auth_unknown=False)
 
-    execute(node, "systemctl stop etcd")
+    drive.stop_members(node)
     assert login(*issue) == Login(set(), auth_unknown=True)

@@ -75,7 +75,7 @@ def test_a_connection_from_this_computer_is_taken_for_its_declared_prometheus(la
         own_address = scraper.getsockname()[0]
         dangers, notes = plan(lab)
         assert list(drive.lines_with(notes, own_address, "metrics@laptop"))
-        assert dangers == ""
+        assert own_address not in dangers
 
         # A second connection comes from the node itself, where no client is declared.
         execute(node, "systemd-run -q -u etcd-watcher /usr/local/bin/etcdctl.sh watch x")

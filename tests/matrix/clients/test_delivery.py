@@ -81,7 +81,7 @@ def test_a_new_ca_waits_for_a_host_that_is_away(lab_factory):
 
     execute(away, "systemctl stop ssh")
     done = drive.ends(lab, exit_codes.FAILED, "rotate-certs", "--ca", "-y")
-    assert list(done.json()["hosts"]) == ["app@db"]
+    assert list(done.hosts) == ["app@db"]
     assert drive.served_certificate(n1, port=2379).issuer == old_issuer, done
     assert reload_counts(n1) == [1]
     assert clients.ask(lab, n1, "app", "put", "a", "1") == "OK"

@@ -23,7 +23,7 @@ def test_the_last_old_endpoint_stays_until_the_client_is_reloaded(lab3):
     # Now it has a `reload`, which fails until the file exists. A second run gets no further than the first.
     clients.declare(lab3, app={"hosts": ["n1"], "reload": "test -e /run/may-reload"})
     for _ in range(2):
-        assert list(drive.ends(lab3, exit_codes.FAILED, "deploy", "-y").json()["hosts"]) == ["app@n1"]
+        assert list(drive.ends(lab3, exit_codes.FAILED, "deploy", "-y").hosts) == ["app@n1"]
         # One member still has the old port, because the client's reload has failed.
         assert sum(bool(execute(node, "ss -Hltn sport = :2379")) for node in lab3.nodes) == 1
 
@@ -43,7 +43,7 @@ def test_a_restore_warns_only_if_no_endpoint_stays(lab3):
         return "patronictl pause" in str(drive.document(lab3, "restore", "--from", "latest", "-n")["dangers"])
 
     assert not warns()
-    execute(lab3.node("n1"), "systemctl stop etcd")
+    drive.stop_members(lab3.node("n1"))
     assert not warns()
 
     # The port changes.

@@ -70,7 +70,7 @@ def test_a_single_member_gets_a_new_port_with_the_printed_commands(lab3, program
     drive.list_only_nodes(lab3, "n1")
     with patroni_pair.running_pair(lab3, programs, declared=True) as pair, pair.keeping("pg1"):
         drive.edit(lab3, ports="{client: 2479}")
-        refused = drive.assert_fails(lab3, exit_codes.REFUSED, "--allow locks-out")
+        refused = drive.ends(lab3, exit_codes.REFUSED, "deploy", "-y", codes="locks-out")
         # The refusal names three patronictl commands, in this order. `dict.fromkeys` drops repetitions.
         pause, listing, resume = dict.fromkeys(re.findall(r"`patronictl ([^`]+)`", refused.err))
         pair.patronictl(pause)

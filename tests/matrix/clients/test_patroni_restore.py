@@ -89,7 +89,7 @@ def test_a_recovery_from_a_member_that_missed_the_switchover(lab3, programs, syn
         lab3, programs, declared=True, pace={**LONG_TIMEOUTS, "retry_timeout": 8}
     ) as pair:
         pair.patronictl(f"edit-config --force -s synchronous_mode={synchronous}")
-        execute(lab3.node("n1"), "systemctl stop etcd")
+        drive.stop_members(lab3.node("n1"))
         pair.switch_over("pg2")
         if not synchronous:
             pair.lag("pg2")

@@ -131,7 +131,7 @@ def lose_newer_keys(lab, *, back_up=False):
     if back_up:
         drive.must(lab, "backup")
     for node in (n3, n1, n2):
-        execute(node, "systemctl stop etcd")
+        drive.stop_members(node)
     for node in (n1, n2):
         execute(node, "rm -r /var/lib/etcd/member; mv /var/tmp/member /var/lib/etcd/")
     start_by_systemd(n1, n2)

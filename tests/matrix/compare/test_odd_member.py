@@ -137,7 +137,7 @@ def test_backup_without_a_quorum_passes_over_the_odd_member(lab):
     """The odd member n1 stops last, so no log is newer than its own. The logs alone would choose it."""
     damage(lab.node("n1"))
     for node in reversed(lab.nodes):
-        execute(node, "systemctl stop etcd")
+        drive.stop_members(node)
     backup = failure_report(lab, exit_codes.FAILED, "backup")
     assert (backup["agreement"]["verdict"], backup["agreement"]["others"]) == ("unconfirmed", ["n1"])
     drive.must(lab, "restore", "--from", backup["name"], "--confirm", lab.name)

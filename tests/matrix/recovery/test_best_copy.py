@@ -51,12 +51,13 @@ def test_plain_recover_salvages_damaged_members_instead_of_taking_a_stale_one(la
     saved_cluster.restore(lab3)
     n1, n2, n3 = lab3.nodes
     write_keys(n1, first=1, last=3)
-    execute(n1, "systemctl stop etcd")
+    drive.stop_members(n1)
     write_keys(n2, first=4, last=20)
     backup = drive.run(lab3, "backup", "-o", "json").json()["name"]
     write_keys(n2, first=21, last=25)
     for node in (n2, n3):
-        execute(node, f"systemctl stop etcd; {power_damage.ZEROED_ROOT}")  # damages the database, not the log
+        drive.stop_members(node)
+        execute(node, power_damage.ZEROED_ROOT)  # damages the database, not the log
     for node in (n2, n3):
         execute(node, "systemctl start --no-block etcd")
 
@@ -80,7 +81,7 @@ def test_plain_recover_salvages_damaged_members_instead_of_taking_a_stale_one(la
 def test_recover_names_a_backup_that_is_newer_than_the_only_survivor(lab3):
     saved_cluster.restore(lab3)
     n1, n2, n3 = lab3.nodes
-    execute(n1, "systemctl stop etcd")
+    drive.stop_members(n1)
     write_keys(n2, first=1, last=5)
     backup = drive.run(lab3, "backup", "-o", "json").json()["name"]
     for node in (n2, n3):
@@ -130,7 +131,8 @@ def test_the_log_of_a_restored_member_is_replayed_on_the_timers_backup(lab_facto
     write_keys(node, first=4, last=6)
     execute(node, RUN_TIMER)
     write_keys(node, first=7, last=10)
-    execute(node, f"systemctl stop etcd; {power_damage.EMPTY_DATABASE}; systemctl start --no-block etcd")
+    drive.stop_members(node)
+    execute(node, f"{power_damage.EMPTY_DATABASE}; systemctl start --no-block etcd")
     power_damage.advised_command(lab, "member/snap/db")  # only to wait until `status` sees the damage
 
     status, command = status_and_command(lab)
@@ -151,7 +153,7 @@ def test_a_stopped_member_outranks_a_majority_that_has_started_empty(lab3, tmp_p
         drive.must(lab3, "backup")
         write_keys_attached(n1, first=5, last=8)
         for node in (n3, n1, n2):
-            execute(node, "systemctl stop etcd")
+            drive.stop_members(node)
         for node in (n1, n2):
             execute(node, "rm -r /var/lib/etcd/member; systemctl start --no-block etcd")
         until(lambda: drive.document(lab3, "status")["leader"], "a leader of the empty members", pause=1.0)
@@ -172,10 +174,11 @@ def test_a_salvage_counts_the_members_in_the_log_and_not_in_the_inventory(lab3, 
     with installed_cluster(lab3, INSTALLER, tmp_path):
         adopting.attach(lab3)
         write_keys_attached(n1, first=1, last=3)
-        execute(n1, f"systemctl stop etcd; {power_damage.ZEROED_ROOT}")
+        drive.stop_members(n1)
+        execute(n1, power_damage.ZEROED_ROOT)
         write_keys_attached(n2, first=4, last=8)
         for node in (n2, n3):
-            execute(node, "systemctl stop etcd")
+            drive.stop_members(node)
         # The inventory now lists only n1, which missed five writes. Its log still names three members.
         adopting.edit(lab3, nodes={"n1": n1.address}, attach=None)
 
@@ -190,10 +193,10 @@ def test_a_backup_without_a_quorum_outranks_a_stale_member(lab3):
     saved_cluster.restore(lab3)
     n1, n2, n3 = lab3.nodes
     write_keys(n1, first=1, last=3)
-    execute(n1, "systemctl stop etcd")
+    drive.stop_members(n1)
     write_keys(n2, first=4, last=20)
     execute(n3, "systemctl stop etcd; rm -r /var/lib/etcd/member")
-    execute(n2, "systemctl stop etcd")
+    drive.stop_members(n2)
     backup = drive.run(lab3, "backup", "-o", "json").json()
     assert backup["problem_codes"] == ["backup-unconfirmed"]
     execute(n2, "rm -r /var/lib/etcd/member")

@@ -210,7 +210,7 @@ def test_half_finished_restore_and_a_reboot_lose_no_write(lab3: Lab) -> None:
     drive.assert_line(
         drive.run(lab3, "start", "-y"), "`sudo systemctl stop etcd`", "`replace-node --name n3`"
     )
-    execute(third, "systemctl stop etcd")
+    drive.stop_members(third)
     drive.must(lab3, "replace-node", "--name", "n3", "-y")
     assert {drive.get(node, "since") for node in lab3.nodes} == {"the reboot"}
 

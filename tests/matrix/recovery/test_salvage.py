@@ -15,7 +15,8 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def damage(node, damage_script):
-    execute(node, f"systemctl stop etcd; {damage_script}; systemctl start --no-block etcd")
+    drive.stop_members(node)
+    execute(node, f"{damage_script}; systemctl start --no-block etcd")
 
 
 def test_an_only_member_gets_all_keys_back_after_each_kind_of_damage(lab_factory):

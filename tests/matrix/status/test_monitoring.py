@@ -71,7 +71,7 @@ def test_alerts_fire_for_a_full_database_and_no_leader_and_a_member_down_is_pend
 
         # A full database, and one member down.
         execute(n1, FILL)
-        execute(n3, "systemctl stop etcd")
+        drive.stop_members(n3)
         await_firing(("EtcdAlarm", None))
         until(lambda: ("EtcdMemberDown", "n3") in server.alerts("pending"), server.alerts)
         # This alert may be for any member, because their database files differ in size.
@@ -80,7 +80,7 @@ def test_alerts_fire_for_a_full_database_and_no_leader_and_a_member_down_is_pend
         assert {name for name, _ in server.alerts()}.isdisjoint({"EtcdNoQuorum", "EtcdNoLeader"})
 
         # Two members down.
-        execute(n2, "systemctl stop etcd")
+        drive.stop_members(n2)
         await_firing(("EtcdNoLeader", "n1"), ("EtcdNoQuorum", None))
 
 

@@ -78,8 +78,7 @@ def test_a_pipe_gets_each_change_beside_a_restart_with_auth_on(lab3):
 
     # The canary is the task's own writer, which reports that no write was lost.
     declared_clients.run_with_canary(lab3, "restart", "-y")
-    for node in lab3.nodes[1:]:
-        execute(node, "systemctl stop etcd")
+    drive.stop_members(*lab3.nodes[1:])
     while "down" not in lines[-1] or "NODE" in without_node(lines[-1]):
         lines.append(process.stdout.readline())
         assert lines[-1], lines

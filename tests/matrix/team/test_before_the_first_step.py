@@ -57,7 +57,7 @@ def test_dry_runs_refuse_what_the_real_runs_refuse(lab3):
 
     drive.edit(lab3, ports="{}")
     write(n1, "/etc/sudoers.d/record", b"Defaults log_input, iolog_dir=/srv/sudo-io\n", mode=0o440)
-    assert_refused_alike(lab3, "log_input", *replace_ca)
+    assert_refused_alike(lab3, "NOLOG_INPUT", *replace_ca)
     execute(n1, "rm /etc/sudoers.d/record")
 
     # With auth on, the nodes lack their users. Only a task that is not refused creates them.

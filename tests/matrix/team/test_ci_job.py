@@ -158,7 +158,7 @@ def refuse_earlier_commits(repository):
             error = folders.assert_refused(repository.checkout(3), "inventory-outdated", *words)
             assert "downgrade" not in str(error)
         unreachable = drive.ends(repository.checkout(4), exit_codes.UNREACHABLE, "deploy", "-y")
-        assert list(unreachable.json()["hosts"]) == ["n4"]
+        assert list(unreachable.hosts) == ["n4"]
         assert "remove-node --name n4" not in unreachable.commands  # it is no member
         refused = drive.ends(repository.checkout(5), exit_codes.REFUSED, "deploy", "-y")
         drive.assert_line(refused, "reverts-access", "clients.app")

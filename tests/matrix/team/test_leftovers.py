@@ -50,7 +50,7 @@ def test_only_faults_are_mailed_and_a_host_that_was_given_up_is_named_until_it_i
     old = folders.copy(lab, tmp_path / "old", "*.jsonl")
     old.inventory.write_text(three_nodes, "utf-8")
     assert (set(advice(old)), mail(old)) == ({"inventory-outdated"}, [])
-    execute(n4, "systemctl stop etcd")
+    drive.stop_members(n4)
     assert mail(old)
 
 

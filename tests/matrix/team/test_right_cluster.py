@@ -42,8 +42,7 @@ def test_members_that_a_recovery_left_out_are_not_taken_for_the_cluster(lab3, tm
     drive.deploy(lab3)
     old = folders.copy(lab3, tmp_path / "old")
     drive.must(old, "backup")
-    for node in (n2, n3):
-        execute(node, "systemctl stop etcd")
+    drive.stop_members(n2, n3)
     drive.list_only_nodes(lab3, "n1")
     run_with_confirm(lab3, "recover", "--node", "n1")
     drive.put(n1, "/after", "the recovery")
@@ -53,7 +52,7 @@ def test_members_that_a_recovery_left_out_are_not_taken_for_the_cluster(lab3, tm
     # While the others are down, the old folder gives them no users in the recovered cluster.
     assert drive.run(old, "deploy", "-y").code == exit_codes.REFUSED
     assert declared_clients.users(n1) == users
-    execute(n1, "systemctl stop etcd")
+    drive.stop_members(n1)
     assert drive.run(old, "start", "-y").code == exit_codes.REFUSED
 
     execute(n3, "systemctl start --no-block etcd")
@@ -70,7 +69,7 @@ def test_members_that_a_recovery_left_out_are_not_taken_for_the_cluster(lab3, tm
     assert_names_the_recovery(advice)
 
     # Now only the members that were left out answer.
-    execute(n1, "systemctl stop etcd")
+    drive.stop_members(n1)
     assert_backup_does_not_count(old)
     code, advice = first_advice(old)
     assert code == "several-clusters"
@@ -105,12 +104,12 @@ def test_a_strangers_etcd_on_one_host_is_no_second_history(lab3):
     assert len(counting) == 1
 
     # Without our quorum, the stranger's must not stand in for it.
-    execute(n2, "systemctl stop etcd")
+    drive.stop_members(n2)
     assert drive.run(lab3, "backup").code != 0
     assert backups_that_count(lab3) == counting
 
     execute(n2, "systemctl start etcd")
-    execute(n3, "systemctl stop etcd")
+    drive.stop_members(n3)
     run_with_confirm(lab3, "replace-node", "--name", "n3")
     assert drive.get(n3, "/whose") == "ours"
 
