@@ -23,6 +23,9 @@ from tests import sync_order
 
 runs = pytest.mark.runs
 
+NO_OTHER_PROCESSES = {"/proc/[0-9]*": "/proc/$$"}
+"""A value for `swapped`. Without it, a script examines each etcd of the labs and of other tests, which is slow."""
+
 _RECORDING_WRAPPER = """#!/bin/sh
 printf '%s\\0' "${{2-}}" >>{folder}/given
 exec {program} "$@"

@@ -3,8 +3,6 @@
 import subprocess
 import sys
 
-import pytest
-
 HEAVY = ("rich", "paramiko", "fabric", "cryptography", "pydantic", "jinja2", "yaml")
 MODULES = (
     "console.terminal.ask",
@@ -23,9 +21,8 @@ MODULES = (
 )
 
 
-@pytest.mark.parametrize("module", MODULES)
-def test_nothing_heavy_is_imported(module: str) -> None:
-    assert heavy_imports(f"import etcdctl_remote.{module}") == []
+def test_nothing_heavy_is_imported() -> None:
+    assert heavy_imports("\n".join(f"import etcdctl_remote.{module}" for module in MODULES)) == []
 
 
 def test_a_run_without_a_terminal_never_loads_rich() -> None:

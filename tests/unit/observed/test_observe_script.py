@@ -19,7 +19,7 @@ from etcdctl_remote.observed.host.answer import parse
 from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.observe import Question, command
 from etcdctl_remote.observed.state import Data, HostState
-from tests.shells import runs, sh
+from tests.shells import NO_OTHER_PROCESSES, runs, sh
 from tests.unit.memory_folders import in_memory
 from tests.unit.observed.script_host import NODE, SYSTEMCTL
 
@@ -41,7 +41,7 @@ def run_script(
     observation = command(cluster, Question(NODE, tuple(str(path) for path in paths)))
     path = f"{tmp_path}/bin:/usr/bin:/bin"
     process = subprocess.run(
-        sh(observation.script, *observation.args),
+        sh(observation.script, *observation.args, swapped=NO_OTHER_PROCESSES),
         env={"PATH": path, "LC_ALL": "C"}, capture_output=True, text=True, check=True,
     )  # fmt: skip
     if systemctl == SYSTEMCTL:
@@ -194,9 +194,14 @@ def test_the_script_looks_into_the_data_directory(
 )
 def test_the_script_looks_into_the_wal_directory(tmp_path: Path, entry: str, expected: Data) -> None:
     wal = tmp_path / "wal"
-    assert run_script(tmp_path, wal=wal).wal is Data.ABSENT
     (wal / entry).mkdir(parents=True)
     assert run_script(tmp_path, wal=wal).wal is expected
+
+
+def test_a_wal_directory_is_absent_if_it_is_missing_or_not_in_the_inventory(tmp_path: Path) -> None:
+    wal = tmp_path / "wal"
+    assert run_script(tmp_path, wal=wal).wal is Data.ABSENT
+    (wal / "wal/1-1.wal").mkdir(parents=True)
     assert run_script(tmp_path).wal is Data.ABSENT
 
 

@@ -1,5 +1,6 @@
 """Fixtures: a cluster of three with its certificate store, and variants with external CAs."""
 
+import shutil
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -35,15 +36,29 @@ def store(cluster: ClusterSpec) -> Store:
     return store
 
 
+@pytest.fixture(scope="session")
+def made_cas(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A folder with the files of the CAs below. Each test gets a copy, because openssl is slow to start."""
+    folder = tmp_path_factory.mktemp("cas")
+    openssl.intermediate(openssl.root(folder, "root"), folder, "signer", kind="rsa")
+    openssl.root(folder, "peer-root")
+    return folder
+
+
 @pytest.fixture
-def ca(tmp_path: Path) -> openssl.CaFiles:
+def cas(made_cas: Path, tmp_path: Path) -> Path:
+    return shutil.copytree(made_cas, tmp_path, dirs_exist_ok=True)
+
+
+@pytest.fixture
+def ca(cas: Path) -> openssl.CaFiles:
     """An intermediate under a root."""
-    return openssl.intermediate(openssl.root(tmp_path, "root"), tmp_path, "signer", kind="rsa")
+    return openssl.CaFiles(cas / "signer.crt", cas / "signer.key", cas / "signer-chain.crt")
 
 
 @pytest.fixture
-def peer_ca(tmp_path: Path) -> openssl.CaFiles:
-    return openssl.root(tmp_path, "peer-root")
+def peer_ca(cas: Path) -> openssl.CaFiles:
+    return openssl.CaFiles(cas / "peer-root.crt", cas / "peer-root.key", cas / "peer-root.crt")
 
 
 @pytest.fixture

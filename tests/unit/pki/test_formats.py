@@ -73,15 +73,14 @@ def request_trusting(*roots: openssl.CaFiles) -> Request:
 @pytest.mark.filterwarnings("ignore:PKCS#7 certificates could not be parsed as DER")
 @pytest.mark.parametrize("form", FORMS)
 def test_every_certificate_format_gives_the_same_pem_chain(
-    form: str, keyed_csr: KeyedCsr, tmp_path: Path
+    form: str, keyed_csr: KeyedCsr, ca: openssl.CaFiles, tmp_path: Path
 ) -> None:
-    root = openssl.root(tmp_path, "root")
-    signer = openssl.intermediate(root, tmp_path, "signer")
-    leaf = openssl.sign(signer, keyed_csr.csr, tmp_path)
-    sent = FORMS[form](leaf, signer.certificate.read_bytes(), root.certificate.read_bytes())
+    root = openssl.CaFiles(tmp_path / "root.crt", tmp_path / "root.key", tmp_path / "root.crt")
+    leaf = openssl.sign(ca, keyed_csr.csr, tmp_path)
+    sent = FORMS[form](leaf, ca.certificate.read_bytes(), root.certificate.read_bytes())
     certificates = formats.parse_certificates(sent)
     credential = accept_answer(keyed_csr, request_trusting(root), certificates, datetime.now(UTC))
-    assert credential.certificate_pem == leaf + signer.certificate.read_bytes()
+    assert credential.certificate_pem == leaf + ca.certificate.read_bytes()
 
 
 def test_a_missing_intermediate_is_named(keyed_csr: KeyedCsr, tmp_path: Path) -> None:

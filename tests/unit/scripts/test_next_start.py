@@ -30,7 +30,7 @@ start*) tail -n 1 t.service >started; echo @@0 >trial/said ;;
 esac"""
 
 
-@runs("attach/trial")
+@runs()
 @pytest.mark.parametrize(
     # The unit's ExecStart, and that of its trial; None if it is not tried. PLAY stands for the trial's wrapper of etcd.
     ("start", "tried"),

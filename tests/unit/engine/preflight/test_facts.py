@@ -16,7 +16,7 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.engine.preflight import facts, facts_command
 from etcdctl_remote.observed.host.unit_state import UnitState
 from tests import host_scripts
-from tests.shells import runs, sh
+from tests.shells import NO_OTHER_PROCESSES, runs, sh
 
 from .host_facts import cluster, deployed_facts
 
@@ -158,7 +158,7 @@ def read_facts(folder: Path) -> facts.Facts:
     spec = replace(cluster(), paths=replace(cluster().paths, bin=str(folder), data="/nowhere/a"))
     command = facts_command.command(spec)
     args = tuple(str(folder / "etcd.service") if arg == Layout.UNIT else arg for arg in command.args)
-    words = sh(command.script, *args)
+    words = sh(command.script, *args, swapped=NO_OTHER_PROCESSES)
     process = subprocess.run(words, capture_output=True, env=ENVIRONMENT, check=True)
     return facts.read(spec, "n1", process.stdout.decode())
 

@@ -18,7 +18,7 @@ def test_a_response_that_timed_out_prints_nothing_when_it_is_collected(monkeypat
         except TimeoutError as error:
             errors.append(error)
 
-    gc.collect()
+    gc.freeze()  # only the garbage of this test counts
     printed = []
     monkeypatch.setattr(sys, "unraisablehook", printed.append)
     keep_error_in_a_cycle()

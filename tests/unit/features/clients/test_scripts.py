@@ -135,7 +135,7 @@ def test_a_container_gets_each_new_set_until_it_ends(host, roots_folder):
 
 @pytest.mark.slow
 @as_root
-@runs("clients/write", "clients/observe")
+@runs()
 def test_outdated_mounts_are_seen_and_those_of_other_users_get_no_key(host, roots_folder):
     def mount_flags():
         _, answer = observe_client(host, roots_folder)

@@ -116,7 +116,7 @@ def test_the_members_data_stays_until_its_old_copies_are_deleted(host, home):
     assert (home / "member").is_dir()
 
 
-@runs("restore/swap", "restore/put_back")
+@runs()
 @pytest.mark.parametrize("moves", range(8))
 def test_an_adopted_log_comes_back_whole_wherever_a_swap_ended(host, home, tmp_path, moves):
     wal = home / "wal"

@@ -101,7 +101,7 @@ CHANGES = {
 }
 
 
-@runs("connectivity/host")
+@runs()
 @pytest.mark.slow
 @pytest.mark.parametrize("what", CHANGES)
 def test_host_script_tells_whether_a_file_is_unchanged_since_etcd_started(host, tmp_path, what):

@@ -19,7 +19,7 @@ from etcdctl_remote.observed.host.answer import parse
 from etcdctl_remote.observed.host.unit_state import WrongDataDir
 from etcdctl_remote.observed.observe import Question, command
 from etcdctl_remote.observed.state import Data, HostState
-from tests.shells import runs, sh
+from tests.shells import NO_OTHER_PROCESSES, runs, sh
 from tests.unit.observed.script_host import NODE, SYSTEMCTL
 
 pytestmark = runs()
@@ -84,7 +84,7 @@ def observe_host(
     path = f"{tmp_path}/bin:/usr/bin:/bin"
     args = [tmp_path / "etcd.service" if arg == Layout.UNIT else arg for arg in observation.args]
     process = subprocess.run(
-        sh(observation.script, *args),
+        sh(observation.script, *args, swapped=NO_OTHER_PROCESSES),
         env={"PATH": path, "LC_ALL": "C"},
         capture_output=True,
         text=True,

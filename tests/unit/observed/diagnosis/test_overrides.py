@@ -19,7 +19,7 @@ from etcdctl_remote.observed.diagnosis.start_sources import read_sources
 from etcdctl_remote.observed.host.unit_state import Directories
 from etcdctl_remote.observed.observe import Question, command
 from etcdctl_remote.scripts import sections
-from tests.shells import runs, sh
+from tests.shells import NO_OTHER_PROCESSES, runs, sh
 from tests.unit.observed.host_states import RUNNING, UNIT_CONFIG, cluster_spec, serving_host
 
 pytestmark = runs()
@@ -48,7 +48,8 @@ def run_observation(root, files):
         (root / name).write_text(text.replace("ROOT", str(root)))
     (root / "bin/systemctl").chmod(0o755)
     observation = command(CLUSTER, Question(CLUSTER.node("n1"), (), etcdctl=False))
-    words = sh(observation.script, *(root / UNIT if arg == Layout.UNIT else arg for arg in observation.args))
+    args = (root / UNIT if arg == Layout.UNIT else arg for arg in observation.args)
+    words = sh(observation.script, *args, swapped=NO_OTHER_PROCESSES)
     return subprocess.check_output(words, env={"PATH": f"{root}/bin:/usr/bin:/bin"}, text=True)
 
 

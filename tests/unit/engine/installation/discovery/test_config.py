@@ -85,7 +85,7 @@ def test_a_config_file_gives_the_same_names_as_flags():
         "name: !!python/object/apply:os.getpid []",
         "a: {",
         'name: "a\\nb"',
-        "[" * 5000,
+        pytest.param("- " * 1000, id="deep"),
     ],
 )
 def test_a_config_file_that_is_no_plain_map_is_refused(text):
