@@ -53,14 +53,14 @@ class Absence:
     def run(self) -> None:
         change = self.change
         terminal = change.terminal
-        terminal.world.take_away(self.host)
+        terminal.world.site.take_away(self.host)
         was_open = self._read_status()
         self._follow_advice()
         is_open = any(map(mentions_open_record, self.unfinished))
         change.write_meanwhile(was_unfinished=is_open)
         change.has_ended = was_open and not is_open
 
-        terminal.world.bring_back(self.host)
+        terminal.world.site.bring_back(self.host)
         terminal.transcript.append(f"({self.host} is back)")
         change.follow_status(commands_run=[], postponed=self.postponed)
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from etcdctl_remote.etcd.api.gateway import ALARM, AUTHENTICATE, STATUS, Denied
 from etcdctl_remote.observed.member.answers import MEMBERS, READ
 from etcdctl_remote.values.secret import Login, Secret
-from tests.simulation.cluster import ClusterWorld
+from tests.simulation.cluster import World
 
 
 @dataclass
@@ -79,7 +79,7 @@ def keys_in(log) -> tuple[str, ...]:
 class EtcdConnection:
     """A connection to one member. Its user is that of `login`, or without a login the certificate's common name."""
 
-    world: ClusterWorld
+    world: World
     node: str
     certificate_name: str
     login: Login | None = None

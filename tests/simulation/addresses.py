@@ -1,6 +1,6 @@
-"""A world in which hosts get new addresses: a member that was started for its old address is unreachable."""
+"""Give all hosts of a deployment new addresses, and run `readdress`."""
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -15,27 +15,16 @@ from etcdctl_remote.plan.step import Plan
 from tests.simulation.builders import FAKE_ARCHIVE
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, new_deployment
-from tests.simulation.machine import Machine
-from tests.simulation.snapshots import SnapshotWorld
-
-
-@dataclass
-class AddressWorld(SnapshotWorld):
-    """A world in which each machine's `peer` is its real address."""
-
-    def members(self) -> list[Machine]:
-        """Leave out the members that were started for another address, because no peer reaches them."""
-        return [
-            machine
-            for machine in super().members()
-            if f"initial-advertise-peer-urls={machine.peer}" in " ".join(machine.flags)
-        ]
+from tests.simulation.parts.addresses import Addresses
+from tests.simulation.parts.snapshots import Snapshots
 
 
 def moved_deployment(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 3) -> Deployment:
     """Return a cluster whose hosts all have new addresses, with an inventory that names the new addresses."""
     deployment = new_deployment(folder, size)
-    world = deployment.world = AddressWorld(**vars(deployment.world))
+    world = deployment.world
+    world.snapshots = Snapshots(world)
+    world.addresses = Addresses(world)
     monkeypatch.setattr(stability, "SETTLE", 0.0)
     monkeypatch.setattr(stability, "INTERVAL", 0.0)
     monkeypatch.setattr(rebuild, "verify_members", lambda *_: None)
@@ -43,7 +32,9 @@ def moved_deployment(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 
     archives = {"amd64": FAKE_ARCHIVE}
     monkeypatch.setattr(apply, "acquire_archives", lambda *_: archives)
     for module in (from_survivor, recover, readdress_rebuild, resume):
-        monkeypatch.setattr(module, "read_logs", lambda session, state: world.logs(state))
+        monkeypatch.setattr(
+            module, "read_logs", lambda session, state: deployment.world.snapshots.logs(state)
+        )
     monkeypatch.setattr(other_members, "refuse_running", lambda *_: None)
     change_addresses(deployment)
     return deployment

@@ -1,7 +1,5 @@
 """Let a `Terminal` work on a cluster that another tool runs. The world stands in for the search for each host's etcd."""
 
-from dataclasses import dataclass
-
 from etcdctl_remote import scripts
 from etcdctl_remote.features.attach.installation import observer, session
 from etcdctl_remote.features.attach.installation.connections import AttachedConnections
@@ -12,7 +10,8 @@ from tests.simulation.accounts import EtcdConnection
 from tests.simulation.attached import AttachedHost, found_member
 from tests.simulation.endings import node_line
 from tests.simulation.machine import DATA
-from tests.simulation.site import SiteHost, SiteWorld
+from tests.simulation.parts.site import Site
+from tests.simulation.site import SiteHost
 from tests.simulation.terminal import open_terminal
 
 INVENTORY = """\
@@ -31,16 +30,9 @@ class AttachedSiteHost(SiteHost):
         return super().run(command, stdin, check=check)
 
 
-@dataclass
-class AttachedSiteWorld(SiteWorld):
-    """A base class to combine with `AttachedWorld` or `RejoinWorld`."""
-
-    def host(self, name):
-        return AttachedSiteHost(name, self)
-
-
 def attached_site(world, folder, monkeypatch):
     """Open a terminal in a folder that has only an inventory for these running members."""
+    world.site = Site(world, host_class=AttachedSiteHost)
     terminal = open_terminal(world, folder / "work", monkeypatch)
     (cluster_id,) = world.observe().cluster_ids
     nodes = "".join(map(node_line, world.machines))
@@ -52,7 +44,7 @@ def attached_site(world, folder, monkeypatch):
 def _connect_members(terminal, patch):
     def read_host(cluster, member, host):
         folder = member.data.removeprefix(DATA).lstrip("/")  # empty for the data directory itself
-        hosts = terminal.world.data_in(folder) if folder else terminal.world.observe().hosts
+        hosts = terminal.world.attached.data_in(folder) if folder else terminal.world.observe().hosts
         host_state = hosts[host.name]
         if host_state.marker:
             observer._refuse_other_cluster(cluster, host, host_state.marker.cluster_id)

@@ -12,7 +12,7 @@ from etcdctl_remote.engine.rollout.planner import plan
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
-from tests.simulation.cluster import ClusterWorld, Machine, run
+from tests.simulation.cluster import Machine, World, run
 
 INVENTORY = """
 cluster: demo
@@ -40,13 +40,13 @@ def desired_cluster(tmp_path: Path, size: int = 3, settings: str = "") -> Desire
     return DesiredState(cluster, generation, {"amd64": FAKE_ARCHIVE})
 
 
-def blank_world(desired: DesiredState) -> ClusterWorld:
-    return ClusterWorld(
+def blank_world(desired: DesiredState) -> World:
+    return World(
         {node.name: Machine(node.name, desired.cluster.peer_url(node)) for node in desired.cluster.nodes}
     )
 
 
-def deployed_world(desired: DesiredState) -> ClusterWorld:
+def deployed_world(desired: DesiredState) -> World:
     """Return a world after a deploy, with one acknowledged write."""
     world = blank_world(desired)
     run(plan(desired, world.observe()), world)
@@ -54,7 +54,7 @@ def deployed_world(desired: DesiredState) -> ClusterWorld:
     return world
 
 
-def first_stage_done(desired: DesiredState) -> tuple[ClusterWorld, Plan]:
+def first_stage_done(desired: DesiredState) -> tuple[World, Plan]:
     """Return a world after the first stage of a deploy, and the rest of the plan."""
     world = blank_world(desired)
     deploy_plan = plan(desired, world.observe())
@@ -62,7 +62,7 @@ def first_stage_done(desired: DesiredState) -> tuple[ClusterWorld, Plan]:
     return world, replace(deploy_plan, stages=deploy_plan.stages[1:])
 
 
-def foreign_world(tmp_path: Path) -> ClusterWorld:
+def foreign_world(tmp_path: Path) -> World:
     """Return a world in which another cluster runs at the same three addresses."""
     (tmp_path / "other").mkdir()
     theirs = desired_cluster(tmp_path / "other")

@@ -1,48 +1,64 @@
 """The simulated cluster: hosts that hold files, members that need a quorum, data that can be lost.
 
-Steps are applied to the world instead of being run over SSH.
-The world models etcd and systemd where planners depend on them:
+Steps are applied to a `World` instead of being run over SSH. It models etcd and systemd where planners depend on them:
+
 - A member is ready only with a majority.
 - A process keeps the digest that it started with.
 - The unit's assertion refuses to start a member without its data.
 - A member that starts as `new` a second time has forgotten its votes, which fails the test.
+
+Every other subject is a *part*: a field of the world, with a file of the same name in `parts/`. The fields say which steps
+each part simulates. Two parts are always there, and a test adds those that it needs:
+
+    world = deployed_world(desired_cluster(tmp_path))
+    world.snapshots = Snapshots(world)
+
+A step goes to the parts in the order of `World.parts`, until one has simulated it. An observation passes through them in
+the opposite order, so the first part has the last word.
+
+To simulate a new step, add a `case` to the `do` of the part that has its state, or to `Basics`. For a new subject, write a
+`Part`, give it a field, and name it in `World.parts`.
 """
 
 import itertools
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from datetime import datetime
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from etcdctl_remote.desired.host.identity import cluster_id, member_id
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.errors import CommandFailed, Problem
-from etcdctl_remote.features.backups.steps.schedule import InstallTimer, TakeBackup
+from etcdctl_remote.errors import Problem
 from etcdctl_remote.observed.host.file_state import PathState
-from etcdctl_remote.observed.member.member_state import Endpoint, Member, Served, Wire
-from etcdctl_remote.observed.state import ClusterState, HostState, clock, quorum
+from etcdctl_remote.observed.member.member_state import Served
+from etcdctl_remote.observed.state import ClusterState, HostState, clock
 from etcdctl_remote.plan.step import Plan, Stage, Step
-from etcdctl_remote.plan.steps.data import DeleteData, MoveAside, SetAside
-from etcdctl_remote.plan.steps.install import InstallRelease
-from etcdctl_remote.plan.steps.leadership import MoveLeader
-from etcdctl_remote.plan.steps.next_start import TryNextStart
-from etcdctl_remote.plan.steps.node import (
-    CreateUser,
-    ForgetUnit,
-    InstallUnit,
-    LoadUnit,
-    Remove,
-    RestartEtcd,
-    StartEtcd,
-    StopEtcd,
-    WriteFiles,
-)
-from etcdctl_remote.plan.steps.timer import ForgetTimer
-from etcdctl_remote.plan.steps.trial_start import TrialStart
+from etcdctl_remote.plan.steps.node import Remove
 from tests.simulation.execution import SimulatedFleet, SimulatedStep, simulated_plan
 from tests.simulation.machine import DATA, IDENTITY, MARKER, Machine, can_link
+from tests.simulation.observation import plain_host
+from tests.simulation.parts.basics import Basics
+from tests.simulation.parts.membership import Membership
+from tests.simulation.parts.part import Part
+
+if TYPE_CHECKING:
+    from tests.simulation.parts.addresses import Addresses
+    from tests.simulation.parts.adoption import Adoption
+    from tests.simulation.parts.attached import Attached
+    from tests.simulation.parts.damage import Damage
+    from tests.simulation.parts.databases import Databases
+    from tests.simulation.parts.keys import Keys
+    from tests.simulation.parts.kubernetes import Kubernetes
+    from tests.simulation.parts.reinstall import Reinstall
+    from tests.simulation.parts.rejoining import Rejoining
+    from tests.simulation.parts.releases import Releases
+    from tests.simulation.parts.site import Site
+    from tests.simulation.parts.snapshots import Snapshots
+
+
+UNITS_MARKER = PathState("link", 0o777, "root", "root", target="identity")
 
 
 class Crash(BaseException):
@@ -50,10 +66,43 @@ class Crash(BaseException):
 
 
 @dataclass
-class ClusterWorld:
-    """All hosts, and what the cluster has acknowledged."""
+class World:
+    """All hosts, what the cluster has acknowledged, and the parts."""
 
     machines: dict[str, Machine]
+    _: KW_ONLY
+
+    basics: Basics = field(init=False)
+    """Users, files, units, starts and stops, leadership, and moving or deleting data."""
+    membership: Membership = field(init=False)
+    """Adding, promoting, moving and removing members."""
+    snapshots: Snapshots | None = None
+    """Making, editing and restoring snapshots, and swapping data."""
+    addresses: Addresses | None = None
+    """No steps. A member that was started for an old address is unreachable."""
+    releases: Releases | None = None
+    """Trial starts, downgrades, and the checks before an upgrade."""
+    databases: Databases | None = None
+    """Defragmentation, compaction and alarms."""
+    kubernetes: Kubernetes | None = None
+    """Writing keys beside Kubernetes' controllers."""
+    attached: Attached | None = None
+    """API servers and uploaded programs, on a cluster that another tool runs."""
+    rejoining: Rejoining | None = None
+    """Adding a learner to such a cluster, and receiving its data."""
+    site: Site | None = None
+    """Clients' files, etcd's accounts, timers' backups and the shared store. A `Terminal` needs it."""
+    damage: Damage | None = None
+    """No steps. Members have lost files, or have diverged."""
+    keys: Keys | None = None
+    """Writing keys that have a history, which snapshots keep."""
+    adoption: Adoption | None = None
+    """Taking over members from another tool's units, and giving them back."""
+    reinstall: Reinstall | None = None
+    """Stopping and retiring the unused etcd of another installation."""
+    custom: Part | None = None
+    """What only one test file needs."""
+
     acknowledged: list[str] = field(default_factory=list)
     led: bool = False
     """Whether the cluster has ever had a leader."""
@@ -74,9 +123,34 @@ class ClusterWorld:
     """The pairs of members that are connected. A connection survives a change of certificates, but not a restart."""
     failed_reconnections: list[str] = field(default_factory=list)
     """One line for each pair of running members that could not have made a new connection after a step."""
-
     keeps_leader: bool = False
     """Whether etcd ignores requests to transfer the leadership."""
+
+    def __post_init__(self) -> None:
+        self.basics = Basics(self)
+        self.membership = Membership(self)
+
+    @property
+    def parts(self) -> list[Part]:
+        """The parts that this world has, from the most special to the most general."""
+        parts = (
+            self.custom,
+            self.reinstall,
+            self.adoption,
+            self.keys,
+            self.damage,
+            self.site,
+            self.rejoining,
+            self.attached,
+            self.kubernetes,
+            self.databases,
+            self.releases,
+            self.membership,
+            self.addresses,
+            self.snapshots,
+            self.basics,
+        )
+        return list(filter(None, parts))
 
     def reset_run(self, steps_until_kill: int | None = None) -> None:
         """Reset `fewest_serving`, and set the number of steps after which the program is killed."""
@@ -85,36 +159,61 @@ class ClusterWorld:
 
     def write_files(self, name: str, files: Sequence[FileSpec]) -> None:
         """Write files on a host, outside of any step."""
-        self._write(self.machines[name], files)
+        self.machines[name].write(files)
 
     # -- what etcd does ------------------------------------------------------------------------
 
     def members(self) -> list[Machine]:
-        return [machine for machine in self.machines.values() if machine.running and machine.log is not None]
+        members = [
+            machine for machine in self.machines.values() if machine.running and machine.log is not None
+        ]
+        for part in self.parts:
+            members = part.reachable(members)
+        return members
 
     def listed(self) -> set[str]:
         """Return the names in the member list."""
-        return set(self.machines)
+        return {entry.name for entry in self.membership.roster.values()} or set(self.machines)
+
+    def member_ids(self, name: str, token: str) -> dict[str, int]:
+        """Return the IDs of members that were founded with this cluster token. If it is empty, the unit on `name` has it."""
+        token = token or self.machines[name].flag("initial-cluster-token")
+        return {machine.name: member_id([machine.peer], token) for machine in self.machines.values()}
+
+    def ids(self, name: str, token: str = "") -> tuple[int, int]:
+        """Return the cluster ID and the member ID of one such member."""
+        ids = self.member_ids(name, token)
+        return cluster_id(ids.values()), ids[name]
+
+    def holds(self) -> list[list[str] | None]:
+        """Return the log in each host's data directory."""
+        return [machine.log for machine in self.machines.values()]
 
     def has_quorum(self) -> bool:
-        return bool(self._electable())
+        return bool(self.electable())
 
-    def _electable(self) -> list[str]:
-        """List the members that are connected to a majority."""
-        self._link()
-        return [
-            m.name
-            for m in self.members()
-            if len(self._connected_members(m.name)) >= quorum(len(self.machines))
-        ]
+    def electable(self) -> list[str]:
+        """List the voters that are connected to a majority."""
+        members = self.members()
+        self._link(members)
+        voters = [machine for machine in members if self.membership.votes(machine.name)]
+        majority = self.membership.majority()
+        return [voter.name for voter in voters if len(self._linked(voter.name, voters)) >= majority]
 
-    def _connected_members(self, name: str) -> list[Machine]:
+    def serving(self) -> list[Machine]:
+        """List the leader and the members that it is connected to."""
+        return self.connected_members(self.leader) if self.leader else []
+
+    def connected_members(self, name: str) -> list[Machine]:
         """List a member and the peers that it is connected to."""
-        return [m for m in self.members() if m.name == name or frozenset((name, m.name)) in self.links]
+        return self._linked(name, self.members())
 
-    def _link(self) -> None:
+    def _linked(self, name: str, members: Sequence[Machine]) -> list[Machine]:
+        return [each for each in members if each.name == name or frozenset((name, each.name)) in self.links]
+
+    def _link(self, members: Sequence[Machine]) -> None:
         """Connect every pair of members that can connect. Existing connections need no new handshake."""
-        for first, second in itertools.combinations(self.members(), 2):
+        for first, second in itertools.combinations(members, 2):
             pair = frozenset((first.name, second.name))
             if pair not in self.links and can_link(first, second, self.clock):
                 self.links.add(pair)
@@ -126,18 +225,27 @@ class ClusterWorld:
 
     def settle(self) -> None:
         """Let elections and replication happen."""
-        candidates = self._electable()
+        parts = self.parts
+        for part in parts:
+            part.before_settling()
+        self._elect_and_replicate()
+        for part in reversed(parts):
+            part.after_settling()
+
+    def _elect_and_replicate(self) -> None:
+        candidates = self.electable()
         if self.leader not in candidates:
             self.leader = candidates[0] if candidates else None
-        serving = self._connected_members(self.leader) if self.leader else []
+        serving = self.serving()
         for machine in serving:
             self.led = machine.ready = True
             machine.log = list(self.acknowledged)
-            machine.paths[MARKER] = PathState("link", 0o777, "root", "root", target="identity")
+            if machine.unit:  # only our unit creates the marker
+                machine.paths[MARKER] = UNITS_MARKER
         if self.led:
-            self._note_serving(len(serving))
+            self.note_serving(len(serving))
 
-    def _note_serving(self, count: int) -> None:
+    def note_serving(self, count: int) -> None:
         if self.fewest_serving is None or count < self.fewest_serving:
             self.fewest_serving = count
 
@@ -149,6 +257,11 @@ class ClusterWorld:
 
     def start(self, name: str) -> None:
         machine = self.machines[name]
+        if not any(part.start(machine) for part in self.parts):
+            self._start_unit(machine)
+
+    def _start_unit(self, machine: Machine) -> None:
+        name = machine.name
         assert machine.unit, f"{name}: started without a unit"
         assert machine.releases, f"{name}: started without a release"
         for place in re.findall(r"^ReadWritePaths=(.+)$", machine.unit, re.MULTILINE):
@@ -175,7 +288,11 @@ class ClusterWorld:
         self.settle()
 
     def stop(self, name: str) -> None:
-        self.machines[name].running = self.machines[name].ready = self.machines[name].looping = False
+        """Stop a member. Hosts with a pending shutdown go down too, because a shutdown waits for no member."""
+        for machine in self.machines.values():
+            if machine.halting or machine.name == name:
+                machine.running = machine.ready = False
+        self.machines[name].looping = self.machines[name].loading = False
         self.links = {pair for pair in self.links if name not in pair}
         self.settle()
 
@@ -187,7 +304,7 @@ class ClusterWorld:
 
     def apply(self, step: Step) -> None:
         self._record_step(step)
-        self._do(step)
+        self.do(step)
         self.failed_reconnections += [
             f"{first.name} to {second.name} after: {step.host}: {step}"
             for first, second in itertools.combinations(self.members(), 2)
@@ -200,88 +317,15 @@ class ClusterWorld:
             if self.steps_until_kill == 0:
                 if isinstance(step, Remove):
                     removed_before_kill = (step.certificates, *step.paths)[: self.paths_removed_at_kill]
-                    self._remove(self.machines[step.host], removed_before_kill)
+                    self.machines[step.host].remove(removed_before_kill)
                 raise Crash
             self.steps_until_kill -= 1
         self.done.append((step.host, str(step)))
 
-    def _do(self, step: Step) -> None:
-        machine = self.machines[step.host]
-        match step:
-            case CreateUser():
-                machine.user = True
-            case InstallRelease(version=version):
-                machine.releases.add(version)
-            case WriteFiles(files=files, dirs=dirs, links=links):
-                self._write(machine, files)
-                for each in dirs:
-                    machine.paths[each.path] = PathState("directory", each.mode, each.owner, each.group)
-                for link in links:
-                    machine.paths[link.path] = PathState("link", 0o777, "root", "root", target=link.target)
-            case InstallUnit(unit=unit):
-                self._write(machine, (unit,))
-            case InstallTimer(units=units):
-                self._write(machine, units)
-            case ForgetTimer(files=files):
-                self._remove(machine, files)
-            case TrialStart(version=version):
-                assert version in machine.releases, "asked before it is there"
-                assert machine.user, "asked before there is its user"
-            case LoadUnit() | TakeBackup() | TryNextStart():
-                pass
-            case StartEtcd():
-                self.start(step.host)
-            case RestartEtcd():
-                self.stop(step.host)
-                self.start(step.host)
-            case StopEtcd():
-                self.stop(step.host)
-            case MoveLeader(to=to) if self.leader == step.host and self.keeps_leader:
-                raise CommandFailed(step.host, str(step), 69, "context deadline exceeded")
-            case MoveLeader(to=to):
-                self.leader = to if self.leader == step.host else self.leader
-            case ForgetUnit():
-                assert not machine.running, "the unit of a running member was removed"
-                machine.paths.pop(Layout.UNIT, None)
-            case Remove(paths=paths, certificates=certificates):
-                self._remove(machine, (certificates, *paths))
-            case DeleteData(path=path):
-                assert path == DATA
-                self._take_data(machine, into=machine.deleted)
-            case MoveAside(path=path):
-                assert path == DATA
-                self._take_data(machine, into=machine.aside)
-            case SetAside(data=path):
-                assert path == DATA
-                assert not machine.running, "set aside under an etcd"
-                assert not machine.looping, "set aside under a unit that starts again and again"
-                machine.stuck = False
-            case _:
-                raise AssertionError(f"the world knows no {step!r}")
-
-    def _remove(self, machine: Machine, paths: Sequence[str]) -> None:
-        for path in filter(None, paths):
-            assert path != DATA
-            # A release's folder is /opt/etcd/vVERSION.
-            machine.releases.discard(path.removeprefix("/opt/etcd/v"))
-            for each in [name for name in machine.paths if name == path or name.startswith(f"{path}/")]:
-                del machine.paths[each]
-
-    @staticmethod
-    def _take_data(machine: Machine, into: list[list[str]]) -> None:
-        assert not machine.running, "data was taken from under a running member"
-        assert not machine.foreign, "somebody else's files were touched"
-        if machine.log is not None:
-            into.append(machine.log)
-        machine.log = None
-
-    @staticmethod
-    def _write(machine: Machine, files: Sequence[FileSpec]) -> None:
-        for file in files:
-            text = None if file.secret else file.data.decode("utf-8", "replace")
-            content = file.data if file.path.endswith(".crl") else None
-            state = PathState("file", file.mode, file.owner, file.group, file.sha256, text, content=content)
-            machine.paths[file.path] = state
+    def do(self, step: Step) -> None:
+        """Let the parts simulate a step. Tests wrap this to cause faults."""
+        is_done = any(part.do(step) for part in self.parts)
+        assert is_done, f"no part of this world simulates {step!r}"
 
     # -- what an observation sees --------------------------------------------------------------
 
@@ -293,14 +337,23 @@ class ClusterWorld:
         On the hosts in `dials`, new connections to both ports are tried as well.
         """
         self.settle()
-        hosts = {name: self._host(machine, name in dials) for name, machine in self.machines.items()}
+        hosts = {name: self.observe_host(machine, name in dials) for name, machine in self.machines.items()}
         if wanted_paths is not None:
             for name, host in hosts.items():
                 paths = {
                     path: state for path, state in host.paths.items() if path in wanted_paths.get(name, ())
                 }
                 hosts[name] = replace(host, paths=paths)
-        return ClusterState(hosts, {}, clock())
+        state = ClusterState(hosts, {}, clock())
+        for part in reversed(self.parts):
+            state = part.observe_cluster(state)
+        return state
+
+    def observe_host(self, machine: Machine, dialled: bool) -> HostState:
+        host = plain_host(self, machine, dialled=dialled)
+        for part in reversed(self.parts):
+            host = part.observe_host(machine, host)
+        return host
 
     def dial(self, address: str, port: int, certificate: str) -> Served:
         """Open a new connection to a port, with this client certificate."""
@@ -315,67 +368,6 @@ class ClusterWorld:
         accepted = bool(served_certificate) and machine.takes(port_kind, certificate, self.clock)
         error = "" if accepted else "tls alert bad certificate"
         return Served(served_certificate, accepted, error, sent_tls_alert=not accepted)
-
-    def _wire(self, machine: Machine, ids: Mapping[str, int]) -> Wire:
-        """Connect to both ports with the host's own certificates, and list the peers that its member is linked to."""
-        address = machine.peer.removeprefix("https://").rpartition(":")[0]
-        client = self.dial(address, 2379, machine.file("etcdctl.crt"))
-        peer = self.dial(address, 2380, machine.file("peer.crt"))
-        links = frozenset(ids[m.name] for m in self._connected_members(machine.name)) - {ids[machine.name]}
-        return Wire(client, peer, links if client.accepted else None)
-
-    def _host(self, machine: Machine, dialled: bool) -> HostState:
-        token = machine.token or machine.flag("initial-cluster-token")
-        ids = {m.name: member_id([m.peer], token) for m in self.machines.values()}
-        cluster_and_member_id = cluster_id(list(ids.values())), ids[machine.name]
-        answers = machine.running and machine.ready and machine.answers(self.clock)
-        has_leader = self.leader is not None and machine in self._connected_members(self.leader)
-        return HostState(
-            node=machine.name,
-            installed=machine.installed() if machine.unit else None,
-            arch="amd64",
-            user_exists=machine.user,
-            releases=frozenset(machine.releases),
-            paths=machine.visible_paths(),
-            unit=machine.unit_state(),
-            data=machine.data(),
-            marker=machine.marker,
-            ids_in_log=cluster_and_member_id if machine.log is not None else None,
-            endpoint=self._endpoint(machine, ids, has_leader) if answers else None,
-            members=self._members(ids) if answers and has_leader else None,
-            wire=self._wire(machine, ids) if dialled else None,
-        )
-
-    def _endpoint(self, machine: Machine, ids: Mapping[str, int], has_leader: bool) -> Endpoint:
-        cluster = cluster_id(list(ids.values()))
-        # The Raft index: an entry for each founder, and once there has been a leader, 10 more and one for each write.
-        index = len(self.machines) + (10 + len(self.acknowledged) if self.led else 0)
-        leader = ids[self.leader] if self.leader and has_leader else 0
-        return Endpoint(
-            cluster_id=cluster,
-            member_id=ids[machine.name],
-            version="3.6.14",
-            leader=leader,
-            raft_term=2,
-            raft_index=index,
-            raft_applied=index,
-            db_size=1,
-            db_in_use=1,
-            learner=False,
-            revision=1,
-        )
-
-    def _members(self, ids: Mapping[str, int]) -> tuple[Member, ...]:
-        """Return the member list. A member that has never started has published no client URL."""
-        return tuple(
-            Member(
-                id=ids[m.name],
-                name=m.name,
-                peer_urls=(m.peer,),
-                client_urls=(m.peer.replace("2380", "2379"),) if m.name in self.history else (),
-            )
-            for m in self.machines.values()
-        )
 
 
 @dataclass
@@ -394,7 +386,7 @@ class SimulatedClock:
 
 def run(
     plan: Plan,
-    world: ClusterWorld,
+    world: World,
     order: Callable[[Collection[str]], Sequence[str]] = sorted,
     observe: Callable[[Collection[str]], ClusterState] | None = None,
 ) -> None:
@@ -426,4 +418,4 @@ def run(
     executor.run_stages(simulated_plan(plan, world))
 
 
-__all__ = ["DATA", "IDENTITY", "MARKER", "ClusterWorld", "Crash", "Machine", "Stage", "run"]
+__all__ = ["DATA", "IDENTITY", "MARKER", "Crash", "Machine", "Stage", "World", "run"]

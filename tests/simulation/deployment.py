@@ -31,7 +31,7 @@ from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Result
 from tests.simulation.builders import FAKE_ARCHIVE, blank_world
-from tests.simulation.cluster import ClusterWorld, run
+from tests.simulation.cluster import World, run
 from tests.simulation.consent import unattended_consent
 from tests.simulation.execution import NamedHost
 from tests.simulation.fake_hosts import PermissiveSession, SimulatedObserver, command_result, list_aside
@@ -91,7 +91,7 @@ class HashingHost(NamedHost):
 class SimulatedSession(PermissiveSession):
     """A session whose hosts live in the world."""
 
-    world: ClusterWorld
+    world: World
 
     def observe(
         self, paths: Mapping[str, Sequence[str]] | None = None, dials: Collection[str] = ()
@@ -118,7 +118,7 @@ class Deployment:
     """A simulated cluster, with the operator's inventory and certificate store."""
 
     cluster: ClusterSpec
-    world: ClusterWorld
+    world: World
     shown: list[Plan] = field(default_factory=list)  # the plans that the operator was shown
     messages: list[str] = field(default_factory=list)
     lost: dict[str, Problem] = field(default_factory=dict)  # the unreachable hosts, each with its error
@@ -139,8 +139,9 @@ class Deployment:
         return generation
 
     def session(self) -> SimulatedSession:
+        kept = self.world.snapshots.kept if self.world.snapshots else ()
         hosts: dict[str, Any] = {
-            name: HashingHost(name, self.diverged, self.rootless, getattr(self.world, "kept", ()))
+            name: HashingHost(name, self.diverged, self.rootless, kept)
             for name in self.world.machines
             if name not in self.lost
         }
@@ -239,7 +240,7 @@ def days_ago(days: int) -> datetime:
     return datetime.now(UTC) - timedelta(days=days)
 
 
-def simulated_handshake(world: ClusterWorld) -> Any:
+def simulated_handshake(world: World) -> Any:
     """Return a replacement for `request_port` that connects in the world instead of over SSH."""
 
     def handshake(host: Any, address: str, port: int, own: Credential, path: str) -> tuple[Served, str]:
@@ -253,13 +254,13 @@ def _current_pki_path(machine: Machine, file: str) -> str:
     return f"{PKI}/{current_set}/{file}"
 
 
-def remove_pki_file(world: ClusterWorld, node: str, file: str) -> None:
+def remove_pki_file(world: World, node: str, file: str) -> None:
     """Delete a file from a node's current set of certificates."""
     machine = world.machines[node]
     del machine.paths[_current_pki_path(machine, file)]
 
 
-def change_pki_file(world: ClusterWorld, node: str, file: str, **change: Any) -> None:
+def change_pki_file(world: World, node: str, file: str, **change: Any) -> None:
     machine = world.machines[node]
     path = _current_pki_path(machine, file)
     machine.paths[path] = replace(machine.paths[path], **change)

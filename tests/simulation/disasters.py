@@ -34,9 +34,10 @@ from etcdctl_remote.plan.journal_entries import journal_path
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.data import MoveAside
 from etcdctl_remote.remote.fleet import Fleet
-from tests.simulation.damaged_cluster import WRITES, Base, Fate, HostWithFiles, OurWorld, TheirWorld, time_of
+from tests.simulation.damaged_cluster import Fate, HostWithFiles, time_of
 from tests.simulation.machine import DATA
 from tests.simulation.member_files import replayed_keys
+from tests.simulation.parts.damage import WRITES, Base, Damage
 from tests.simulation.rebuilds import LOG_READERS, RESTORE, Operator, new_operator
 from tests.unit.features.backups.backup_files import put_backup, snapshot_bytes, with_checksums
 from tests.unit.features.backups.stored.manifests import manifest
@@ -72,13 +73,13 @@ class DisasterOperator(Operator):
         for (name, machine), fate in zip(world.machines.items(), fates, strict=True):
             machine.log = None if fate is Fate.EMPTIED else list(WRITES[: fate.writes])
             if fate.lost in ("database", "log", "host"):
-                world.lost[name] = fate.lost
+                world.damage.lost[name] = fate.lost
             if fate is Fate.GONE:
                 self.deployment.lose(name)
             if fate is Fate.RESTORED_BY_HAND:
-                world.bases[name] = Base(tuple(machine.log), restored=True)
+                world.damage.bases[name] = Base(tuple(machine.log), restored=True)
             if fate in (Fate.STARTED_EMPTY, Fate.RESTORED_BY_HAND):
-                world.without_leader_yet.add(name)
+                world.damage.without_leader_yet.add(name)
             if fate.started_by:
                 world.start(name)
 
@@ -92,11 +93,11 @@ class DisasterOperator(Operator):
         backup = replace(backup, **changes)
         name = f"{node}:{backup.name}" if node else backup.name
         if node:
-            self.world.timers.setdefault(node, []).append(backup)
+            self.world.damage.timers.setdefault(node, []).append(backup)
         else:
             backup = put_backup(folder_of(cluster.backup.to[0], cluster.source), backup)
         (self.folder / name).write_text(name)
-        self.world.snapshots[self.folder / name] = list(WRITES[:writes])
+        self.world.snapshots.files[self.folder / name] = list(WRITES[:writes])
         self.backups[name] = FetchedBackup(self.folder / name, backup.name, backup)
         return name
 
@@ -172,7 +173,7 @@ class DisasterOperator(Operator):
         assert state.has_quorum
         plan = Plan("replace", (Stage("Move the data aside", (MoveAside(node, DATA, "now"),)),))
         confirm_and_execute(
-            session, consent, plan, state, lambda ready: self.world.replace_member(node), canary=False
+            session, consent, plan, state, lambda ready: self.world.damage.replace_member(node), canary=False
         )
         return plan
 
@@ -201,17 +202,17 @@ def _session_limited_to(hosts, session):
 def new_disaster_operator(installation, folder, monkeypatch):
     """Build the cluster and its operator. Only etcd itself and the network requests of `status` are simulated."""
     deployment = new_operator(installation, folder, monkeypatch).deployment
-    world = {"ours": OurWorld, "attached": TheirWorld}[installation](**vars(deployment.world))
-    deployment.world = world
+    world = deployment.world
+    world.damage = Damage(world)
     for key in WRITES[2:]:  # `new_operator` has written the first two
         world.write(key)
 
     def replay_log(place):
         (place / replay.RESULT).touch()
-        world.snapshots[place / replay.RESULT] = replayed_keys(place)
+        world.snapshots.files[place / replay.RESULT] = replayed_keys(place)
 
     def prove(snapshot):
-        keys = len(world.snapshots[snapshot])
+        keys = len(world.snapshots.files[snapshot])
         return DrillResult(
             Content(revision=1 + keys, compacted=0, keys=keys, hash=0),
             (),

@@ -16,11 +16,15 @@ from etcdctl_remote.tasks import recovery
 from etcdctl_remote.values.secret import Login, Secret
 from tests.cluster.follow_advice import READ_ONLY_TASKS, TASKS
 from tests.simulation.accounts import accounts_in, keys_in
-from tests.simulation.machine import Machine, is_trusted
+from tests.simulation.cluster import World
+from tests.simulation.machine import Machine, blank_machine, blank_machines, is_trusted
+from tests.simulation.parts.addresses import Addresses
+from tests.simulation.parts.releases import Releases
+from tests.simulation.parts.site import ClientHost
+from tests.simulation.parts.snapshots import Snapshots
 from tests.simulation.rebuilds import read_simulated_data
-from tests.simulation.site import ClientHost, SiteWorld, common_name, has_timer
-from tests.simulation.snapshots import SnapshotWorld
-from tests.simulation.terminal import TYPED, Moment, Terminal, open_terminal
+from tests.simulation.site import common_name, has_timer
+from tests.simulation.terminal import TYPED, Moment, Terminal, open_terminal, site_world
 
 INVENTORY = """\
 cluster: demo
@@ -37,25 +41,34 @@ MAX_FAILURES = 4  # after so many bad kill points, the others are not tried
 KEY_AFTER_KILL = "written after the kill"
 
 
-def deployed_site(kind, folder: Path, monkeypatch, *, size=3, version="3.6.14", with_auth=True) -> Terminal:
-    """Deploy a cluster with two clients and a backup schedule. One more host is blank."""
-    names = [f"n{number}" for number in range(1, size + 2)]
-    *founders, spare = (Machine(name, f"https://10.0.0.{name[1:]}:2380") for name in names)
-    world = kind(
-        {machine.name: machine for machine in founders}, clients={"db1": ClientHost(), "app1": ClientHost()}
-    )
+def deployed_site(
+    folder: Path, monkeypatch, *, size=3, version="3.6.14", with_auth=True, rolling=False
+) -> Terminal:
+    """Deploy a cluster with two clients and a backup schedule.
+
+    With `rolling`, its releases and its member list can change, and one more host is blank.
+    """
+    world = site_world(blank_machines(size), clients=("db1", "app1"))
+    if rolling:
+        world.releases = Releases(world)
     terminal = open_terminal(world, folder / "work", monkeypatch)
-    nodes = "".join(node_line(name) for name in names[:-1])
+    nodes = "".join(map(node_line, world.machines))
     text = INVENTORY.format(version=version, auth=str(with_auth).lower())
     (terminal.folder / "inventory.yaml").write_text(text + nodes)
     terminal.must("deploy")
     terminal.must("backup.schedule")
     world.write("first")
-    is_for_member_changes = hasattr(world, "list_founders") and not isinstance(world, SnapshotWorld)
-    if is_for_member_changes:
-        world.list_founders()
+    if rolling:
+        world.membership.list_founders()
+        spare = blank_machine(f"n{size + 1}")
         world.machines[spare.name] = spare
     return terminal
+
+
+def allow_rebuilds(world: World) -> None:
+    """Let a cluster's data and addresses change."""
+    world.snapshots = Snapshots(world, logs_have_real_ids=True)
+    world.addresses = Addresses(world)
 
 
 def node_line(name: str) -> str:
@@ -69,7 +82,7 @@ def outcome(terminal: Terminal, first_ca: str) -> dict[str, object]:
     accounts = accounts_in(world.acknowledged)
     cluster = reader.load(terminal.folder / "inventory.yaml")
     installed = [machine for machine in world.machines.values() if machine.unit or machine.log is not None]
-    removed_while_away = world.returned - world.listed()
+    removed_while_away = world.site.returned - world.listed()
     installed = [machine for machine in installed if machine.name not in removed_while_away]
     # A node that has yet to join may or may not have its user already, so such users are not compared.
     future_users = {auth.user(node.name) for node in cluster.nodes if node.name not in world.listed()}
@@ -83,7 +96,7 @@ def outcome(terminal: Terminal, first_ca: str) -> dict[str, object]:
         "CAs": {machine.name: _trusted_cas(machine, first_ca) for machine in members},
         "auth": accounts.enabled,
         "users": sorted((_without_suffix(name), sorted(user.roles)) for name, user in users.items()),
-        "clients": {name: _access(client, world) for name, client in world.clients.items()},
+        "clients": {name: _access(client, world) for name, client in world.site.clients.items()},
         "schedule": {
             machine.name: _backup_script_hash(machine) for machine in installed if has_timer(machine)
         },
@@ -105,7 +118,7 @@ def _backup_script_hash(machine: Machine) -> str:
     return machine.paths[Layout().backup_script].sha256
 
 
-def _access(client: ClientHost, world: SiteWorld) -> dict[str, object]:
+def _access(client: ClientHost, world: World) -> dict[str, object]:
     """Say what a client can do with the files that it has loaded."""
     files = {name: file.data.decode() for name, file in client.files("loaded").items()}
     accounts = accounts_in(world.acknowledged)
@@ -313,7 +326,7 @@ class Change:
             )
             raise AssertionError(f"nothing is advised after {commands_run}, but {differences}")
         # A host that was away must have caught up, so `plan` must be empty if this outcome's plan was.
-        if self.terminal.world.returned and self.plan_is_empty[self.outcomes.index(actual)]:
+        if self.terminal.world.site.returned and self.plan_is_empty[self.outcomes.index(actual)]:
             self.terminal.must("plan")
 
 
@@ -332,7 +345,7 @@ def take_simulated_backups(terminal: Terminal, folder: Path, monkeypatch) -> Cal
 
     def back_up(name: str) -> None:
         (folder / name).write_text(name)
-        terminal.world.snapshots[folder / name] = list(terminal.world.acknowledged)
+        terminal.world.snapshots.files[folder / name] = list(terminal.world.acknowledged)
 
     def fetch(inventory, out, source, work_folder, use, **options):
         return FetchedBackup(folder / source, source)

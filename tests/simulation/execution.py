@@ -11,7 +11,7 @@ from etcdctl_remote.remote.host import Command
 from tests.simulation.fake_hosts import command_result
 
 if TYPE_CHECKING:
-    from tests.simulation.cluster import ClusterWorld
+    from tests.simulation.cluster import World
 
 
 @dataclass(frozen=True)
@@ -19,7 +19,7 @@ class SimulatedStep:
     """A step that happens in the world instead of on a host."""
 
     step: Step
-    world: ClusterWorld
+    world: World
 
     disturbs = None  # `run` checks the permits of the real steps
 
@@ -48,7 +48,7 @@ class NamedHost:
 class FileDeletingHost(NamedHost):
     """A host on which a task deletes files outside of a plan. Its member holds the same data as all others."""
 
-    world: ClusterWorld
+    world: World
 
     def run(self, command: Command):
         if command.script == scripts.load("etcdctl/hash"):
@@ -72,7 +72,7 @@ class SimulatedFleet:
         return {name: work(NamedHost(name)) for name in self.order(hosts)}
 
 
-def simulated_plan(plan: Plan, world: ClusterWorld) -> Plan:
+def simulated_plan(plan: Plan, world: World) -> Plan:
     """Return the plan with each step applied to the world instead of a host."""
     stages = tuple(
         replace(stage, steps=tuple(SimulatedStep(step, world) for step in stage.steps), deadline=0.0)

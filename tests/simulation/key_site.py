@@ -4,97 +4,31 @@
 download and the drill of a snapshot, and for the hosts' timers.
 """
 
-import hashlib
-from copy import copy
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.features.backups import save
 from etcdctl_remote.features.backups.source import DownloadedSnapshot
-from etcdctl_remote.features.backups.steps.recover import SnapshotFromData
 from etcdctl_remote.features.backups.stored.manifest import SUFFIX, Content, Drill, KeyCount
 from etcdctl_remote.features.recovery.key_source import KeyReader
 from etcdctl_remote.plan.steps import snapshot
-from etcdctl_remote.plan.steps.keys import WriteKeys
-from etcdctl_remote.plan.steps.restore import PrepareData
+from tests.simulation.cluster import World
 from tests.simulation.fake_hosts import command_result
-from tests.simulation.kubernetes import KubeEtcd
+from tests.simulation.parts.keys import Keys
+from tests.simulation.parts.snapshots import Snapshots
 from tests.simulation.passing_time import Calendar, deployed_calendar
 from tests.simulation.rebuilds import read_simulated_data
-from tests.simulation.site import SiteHost, SiteWorld
-from tests.simulation.snapshots import SnapshotWorld
+from tests.simulation.site import SiteHost
 from tests.simulation.terminal import Answer
 from tests.unit.features.backups.stored.manifests import manifest
-
-WRITE_KEYS = WriteKeys.run  # saved at import, because a `Terminal` replaces it
-RAISED_BY = 200
-"""By how much a restore raises the revisions here, where each revision takes memory."""
-
-
-@dataclass
-class KeySiteWorld(SiteWorld, SnapshotWorld):
-    etcds: dict[str, KubeEtcd] = field(default_factory=lambda: {"": KubeEtcd()})
-    """The keys of each cluster that the hosts have had, by its token."""
-    saved: dict[str | Path, KubeEtcd] = field(default_factory=dict)
-    """What each snapshot has: by its checksum, or by its path if it was made from a member's files."""
-    timer_files: dict[str, bytes] = field(default_factory=dict)
-    """The folder of n1's timer."""
-
-    @property
-    def etcd(self) -> KubeEtcd:
-        return self.etcds[self.machines["n1"].token]
-
-    def save(self, path: Path) -> snapshot.Sums:
-        self.etcd.save(path)
-        self.saved[_checksum(path)] = _copy_of(self.etcd)
-        return snapshot.Sums(path.stat().st_size, _checksum(path))
-
-    def host(self, name: str) -> SiteHost:
-        return HostWithTimer(name, self)
-
-    def _do(self, step) -> None:
-        match step:
-            case WriteKeys():
-                WRITE_KEYS(step, None, lambda *_: None)
-                return
-            case SnapshotFromData(into=into, data=data):
-                token, _ = self.data_at(step.host, data)
-                self.saved[into] = _copy_of(self.etcds[token])
-            case PrepareData(snapshot=path, words=words):
-                (token,) = (word.partition("=")[2] for word in words if "cluster-token=" in word)
-                self.snapshots.setdefault(path, self.acknowledged)  # the log has only etcd's accounts
-                if token not in self.etcds:
-                    self.etcds[token] = self._restored(self.saved.get(path) or self.saved[_checksum(path)])
-        super()._do(step)
-
-    def _restored(self, saved: KubeEtcd) -> KubeEtcd:
-        etcd = _copy_of(saved)
-        highest = max(each.revision for each in self.etcds.values())
-        etcd.history += [etcd.history[-1]] * (highest + RAISED_BY - etcd.revision)
-        etcd.compact()
-        return etcd
-
-    def _endpoint(self, machine, ids, has_leader):
-        revision = self.etcds[machine.token].revision
-        return replace(super()._endpoint(machine, ids, has_leader), revision=revision)
-
-
-def _copy_of(etcd: KubeEtcd) -> KubeEtcd:
-    other = copy(etcd)
-    other.history = list(etcd.history)
-    return other
-
-
-def _checksum(path: Path) -> str:
-    return hashlib.sha256(path.read_bytes()).hexdigest()
 
 
 class HostWithTimer(SiteHost):
     @property
     def files(self) -> dict[str, bytes]:
-        return self.world.timer_files if self.name == "n1" else {}
+        return self.world.keys.timer_files if self.name == "n1" else {}
 
     def run(self, command, stdin=b"", *, check=True):
         if command.script == scripts.load("backups/sizes"):
@@ -120,19 +54,19 @@ class KeySite:
     calendar: Calendar
 
     @property
-    def world(self) -> KeySiteWorld:
+    def world(self) -> World:
         return self.calendar.terminal.world
 
     @property
     def keys(self) -> dict[str, str]:
-        return {key.decode(): state.value.decode() for key, state in self.world.etcd.history[-1].items()}
+        return {key.decode(): state.value.decode() for key, state in self.world.keys.etcd.history[-1].items()}
 
     def put(self, key: str, value: str) -> None:
-        self.world.etcd.commit({key.encode(): value.encode()})
+        self.world.keys.etcd.commit({key.encode(): value.encode()})
 
     def delete(self, keys) -> None:
         """Delete these keys in one revision."""
-        self.world.etcd.commit({key.encode(): None for key in keys})
+        self.world.keys.etcd.commit({key.encode(): None for key in keys})
 
     def run(self, line: str) -> Answer:
         self.calendar.wait(minutes=10)
@@ -148,18 +82,18 @@ class KeySite:
         self.calendar.wait(minutes=10)
         path = self.calendar.terminal.folder.with_name("timer.db")
         path.unlink(missing_ok=True)
-        sums = self.world.save(path)
+        sums = self.world.keys.save(path)
         record = replace(
             manifest(self.calendar.now.replace(microsecond=0), drilled=None),
             cluster_id=self.world.observe().endpoints["n1"].cluster_id,
             content=None,
-            counted=KeyCount(self.world.etcd.revision, len(self.keys)),
+            counted=KeyCount(self.world.keys.etcd.revision, len(self.keys)),
             size=sums.size,
             sha256=sums.sha256,
             stored_size=sums.size,
             stored_sha256=sums.sha256,
         )
-        self.world.timer_files |= {record.name: path.read_bytes(), record.name + SUFFIX: record.encode()}
+        self.world.keys.timer_files |= {record.name: path.read_bytes(), record.name + SUFFIX: record.encode()}
         return f"n1:{record.name}"
 
 
@@ -168,22 +102,26 @@ def deployed_key_site(folder: Path, monkeypatch, sections: str = "") -> KeySite:
     calendar = deployed_calendar(folder, monkeypatch, sections)
     terminal = calendar.terminal
     terminal.must("backup.schedule")
-    terminal.world = KeySiteWorld(**{**vars(terminal.world), "manifests": {}})
+    world = terminal.world
+    world.site.manifests.clear()
+    world.site.host_class = HostWithTimer
+    world.snapshots = Snapshots(world)
+    world.keys = Keys(world)
     site = KeySite(calendar)
 
     def download(reporter, state, path, node):
         status = state.endpoints["n1"]
-        sums = site.world.save(path)
+        sums = site.world.keys.save(path)
         return DownloadedSnapshot("n1", status.cluster_id, status.member_id, Version(3, 6, 14), sums)
 
     def drill(reporter, state, record, path):
-        etcd = site.world.etcd
+        etcd = site.world.keys.etcd
         content = Content(etcd.revision, etcd.compacted, keys=len(site.keys), hash=1)
         return replace(record, content=content).after(Drill(record.taken_at, "laptop", True, 1.0)), ()
 
     read_simulated_data(monkeypatch, lambda session: site.world)
     monkeypatch.setattr(save, "save_from_majority", download)
     monkeypatch.setattr(save, "_drill", drill)
-    monkeypatch.setattr(KeyReader, "connect", lambda reader: site.world.etcd)
-    monkeypatch.setattr(snapshot, "fetch", lambda host, client, path, sent, size: site.world.save(path))
+    monkeypatch.setattr(KeyReader, "connect", lambda reader: site.world.keys.etcd)
+    monkeypatch.setattr(snapshot, "fetch", lambda host, client, path, sent, size: site.world.keys.save(path))
     return site

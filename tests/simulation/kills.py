@@ -6,10 +6,10 @@ from copy import deepcopy
 import pytest
 
 from etcdctl_remote.plan.step import Plan
-from tests.simulation.cluster import ClusterWorld, Crash, run
+from tests.simulation.cluster import Crash, World, run
 
 
-def killed_runs[World: ClusterWorld](start: World, plan: Callable[[World], Plan]) -> Iterator[World]:
+def killed_runs(start: World, plan: Callable[[World], Plan]) -> Iterator[World]:
     """Yield copies of a world in which the run was killed after no step, after one, and so on.
 
     A copy is much cheaper than another deploy.

@@ -1,7 +1,7 @@
 """One simulated host: its files, its etcd process, and the certificates that it serves and trusts."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cache
@@ -10,6 +10,7 @@ from cryptography import x509
 
 from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.host.render import FOUNDING_ARGUMENTS
+from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed.host.file_state import Marker, PathState
 from etcdctl_remote.observed.host.unit_state import UnitConfig, UnitState
@@ -28,7 +29,7 @@ class Machine:
 
     name: str
     peer: str  # its peer URL
-    paths: dict[str, PathState] = field(default_factory=dict)
+    paths: dict[str, PathState] = field(default_factory=dict, repr=False)
     user: bool = False  # whether etcd's user exists
     releases: set[str] = field(default_factory=set)
     log: list[str] | None = None
@@ -52,7 +53,7 @@ class Machine:
     foreign: bool = False  # whether the data directory holds somebody else's files
     ready: bool = False  # whether its process has had a leader since its start
     starts: int = 0
-    trusts: Mapping[str, str] | None = None
+    trusts: Mapping[str, str] | None = field(default=None, repr=False)
     """The CA bundles that its process loaded, by port; None where certificates are not modelled."""
     aside: list[list[str]] = field(default_factory=list)
     """Data directories that were moved aside."""
@@ -127,6 +128,30 @@ class Machine:
             initial_cluster=tuple(filter(None, self.flag("initial-cluster").split(","))),
         )
 
+    # -- files and data ------------------------------------------------------------------------
+
+    def write(self, files: Sequence[FileSpec]) -> None:
+        for file in files:
+            text = None if file.secret else file.data.decode("utf-8", "replace")
+            content = file.data if file.path.endswith(".crl") else None
+            state = PathState("file", file.mode, file.owner, file.group, file.sha256, text, content=content)
+            self.paths[file.path] = state
+
+    def remove(self, paths: Sequence[str]) -> None:
+        for path in filter(None, paths):
+            assert path != DATA
+            # A release's folder is /opt/etcd/vVERSION.
+            self.releases.discard(path.removeprefix("/opt/etcd/v"))
+            for each in [name for name in self.paths if name == path or name.startswith(f"{path}/")]:
+                del self.paths[each]
+
+    def take_data(self, into: list[list[str]]) -> None:
+        assert not self.running, "data was taken from under a running member"
+        assert not self.foreign, "somebody else's files were touched"
+        if self.log is not None:
+            into.append(self.log)
+        self.log = None
+
     # -- certificates --------------------------------------------------------------------------
 
     def file(self, name: str) -> str:
@@ -163,6 +188,15 @@ class Machine:
             return True
         trusts_server = is_trusted(self.file("server.crt"), self.file("ca.crt"), clock)
         return trusts_server and self.takes("client", self.file("etcdctl.crt"), clock)
+
+
+def blank_machine(name: str) -> Machine:
+    """Return a host on which nothing is installed. The host nN has the address 10.0.0.N."""
+    return Machine(name, f"https://10.0.0.{name[1:]}:2380")
+
+
+def blank_machines(size: int = 3) -> dict[str, Machine]:
+    return {f"n{number}": blank_machine(f"n{number}") for number in range(1, size + 1)}
 
 
 @cache

@@ -1,285 +1,22 @@
-"""A world whose member list changes: learners, promotions, removals, members that never started.
+"""Build clusters whose member list can change."""
 
-It models what planners depend on. A joining member needs the exact member list in its unit. A member that is listed at a
-wrong address is unreachable. A learner neither votes nor answers linearizable reads. A removed member exits and never
-returns. No member can be added while too few voters serve.
-"""
-
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Sequence
 from pathlib import Path
 
-from etcdctl_remote.desired.host.identity import Identity, cluster_id, member_id
-from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.rollout.planner import plan as deploy_plan
-from etcdctl_remote.observed.member.member_state import Member
-from etcdctl_remote.observed.state import HostState, quorum
-from etcdctl_remote.plan.step import Step
-from etcdctl_remote.plan.steps.membership import JoinAsLearner, MoveMember, PromoteMember, RemoveMember
-from tests.simulation.builders import desired_cluster
-from tests.simulation.cluster import ClusterWorld, Machine, run
-
-CHANGES = JoinAsLearner | MoveMember | PromoteMember | RemoveMember
+from tests.simulation.builders import blank_world, desired_cluster
+from tests.simulation.cluster import World, run
+from tests.simulation.machine import Machine
+from tests.simulation.parts.attached import Attached
+from tests.simulation.parts.rejoining import Rejoining
 
 
-@dataclass
-class MemberEntry:
-    """One line of the member list."""
-
-    id: int
-    name: str
-    peer: str
-    learner: bool = False
-    started: bool = True
-
-
-@dataclass
-class MembershipWorld(ClusterWorld):
-    """A world in which members come and go."""
-
-    roster: dict[int, MemberEntry] = field(default_factory=dict)  # the member list, by ID
-    member_id_on: dict[str, int] = field(default_factory=dict)
-    """The ID of the member whose data each machine has."""
-    ids_that_had_data: set[int] = field(default_factory=set)
-    """The IDs of the members that have ever had data. None of them may start empty again."""
-    cluster: int = 0  # the cluster's ID
-    most_learners: int = 0  # the most learners that the list has had at once
-    removed_leading: list[str] = field(default_factory=list)
-    """The members that were the leader when their removal was requested."""
-    loads_slowly: bool = False
-    """Whether a process needs time to load its data."""
-    loses_leaders_removal: bool = False
-    """Whether a removal of the leader is lost in the election that it causes."""
-    outages: list[str] = field(default_factory=list)
-    """The steps after which no leader could be elected."""
-    free_ids: Iterator[int] = field(default_factory=lambda: iter(range(0xABC0, 0xFFFF)))
-    """The IDs for new members. An `itertools.count` would not do, because Python 3.14 cannot copy one."""
-
-    # -- the member list -----------------------------------------------------------------------
-
-    def list_founders(self) -> None:
-        """Begin the member list with the machines that a first deploy has started."""
-        for machine in self.members():
-            id = member_id([machine.peer], machine.flag("initial-cluster-token"))
-            self.roster[id] = MemberEntry(id, machine.name, machine.peer)
-            self.member_id_on[machine.name] = id
-            self.ids_that_had_data.add(id)
-        self.cluster = cluster_id(list(self.roster))
-
-    def entry(self, name: str) -> MemberEntry | None:
-        return self.roster.get(self.member_id_on.get(name, 0))
-
-    def listed(self) -> set[str]:
-        return {entry.name for entry in self.roster.values()} or super().listed()
-
-    def votes(self, name: str) -> bool:
-        entry = self.entry(name)
-        return entry is not None and not entry.learner
-
-    def voters(self) -> list[MemberEntry]:
-        return [entry for entry in self.roster.values() if not entry.learner]
-
-    def serving_voters(self) -> int:
-        """Return the number of voters that serve."""
-        return self._voters_with(self.leader) if self.leader else 0
-
-    def listing(self) -> tuple[Member, ...]:
-        members = (
-            Member(
-                id=entry.id,
-                name=entry.name,
-                peer_urls=(entry.peer,),
-                client_urls=(entry.peer.replace("2380", "2379"),) if entry.started else (),
-                learner=entry.learner,
-            )
-            for entry in self.roster.values()
-        )
-        return tuple(sorted(members, key=lambda member: member.id))
-
-    # -- what etcd does ------------------------------------------------------------------------
-
-    def members(self) -> list[Machine]:
-        if not self.roster:
-            return super().members()
-        # A member that is listed at a wrong address is unreachable. That does not matter in a cluster of one.
-        awake = [m for m in super().members() if not m.loading]
-        alone = len(self.roster) == 1
-        return [m for m in awake if (own_entry := self.entry(m.name)) and (alone or own_entry.peer == m.peer)]
-
-    def _electable(self) -> list[str]:
-        if not self.roster:
-            return super()._electable()
-        self._link()
-        majority = quorum(len(self.voters()))
-        return [
-            m.name for m in self.members() if self.votes(m.name) and self._voters_with(m.name) >= majority
-        ]
-
-    def _voters_with(self, name: str) -> int:
-        """Count the voters among a member and the peers that it is connected to."""
-        return sum(self.votes(machine.name) for machine in self._connected_members(name))
-
-    def settle(self) -> None:
-        super().settle()
-        for machine in self._connected_members(self.leader) if self.leader and self.roster else ():
-            if entry := self.entry(machine.name):
-                entry.started = True
-                entry.name = machine.name
-        if self.roster and self.led and not self.leader:
-            self.outages.append(": ".join(self.done[-1]) if self.done else "before the first step")
-
-    def stop(self, name: str) -> None:
-        """Stop a member. Hosts with a pending shutdown go down too, because a shutdown waits for no member."""
-        self.machines[name].loading = False
-        for machine in self.machines.values():
-            if machine.halting:
-                machine.running = machine.ready = False
-        super().stop(name)
-
-    def start(self, name: str) -> None:
-        machine = self.machines[name]
-        is_wiped = machine.marker and machine.log is None
-        if not self.roster or is_wiped:
-            super().start(name)
-            return
-        if machine.running:
-            return
-        if machine.log is None:
-            self._begin(machine)
-        elif self.entry(name) is None:  # a removed member exits
-            machine.failed = True
-            return
-        machine.peer = machine.flag("initial-advertise-peer-urls")
-        machine.loading = self.loads_slowly and bool(machine.log)
-        super().start(name)
-
-    def _begin(self, machine: Machine) -> None:
-        """Join without data. Assert that the unit has the exact member list, and the identity file the right ID."""
-        assert machine.flag("initial-cluster-state") == "existing", (
-            f"{machine.name} would begin a new cluster"
-        )
-        # Each pair is NAME=URL.
-        urls = {pair.partition("=")[2] for pair in machine.flag("initial-cluster").split(",")}
-        assert urls == {entry.peer for entry in self.roster.values()}, "etcd: member count is unequal"
-        own_entry = next(
-            e for e in self.roster.values() if e.peer == machine.flag("initial-advertise-peer-urls")
-        )
-        assert own_entry.id not in self.ids_that_had_data, f"{machine.name}: a member begins a second time"
-        identity = machine.paths["/etc/etcd/identity"].text or ""
-        assert Identity.decode(identity.encode()).member_id == f"{own_entry.id:x}"
-        self.ids_that_had_data.add(own_entry.id)
-        self.member_id_on[machine.name] = own_entry.id
-        machine.log = []
-
-    # -- what steps do -------------------------------------------------------------------------
-
-    def _do(self, step: Step) -> None:
-        if not isinstance(step, CHANGES):
-            super()._do(step)
-            return
-        assert self.has_quorum(), "the list cannot change without a quorum"
-        match step:
-            case JoinAsLearner():
-                self._join(step)
-            case PromoteMember(peer_url=url):
-                self._promote(next(entry for entry in self.roster.values() if entry.peer == url))
-            case RemoveMember(member_id=id):
-                self._remove_member(id)
-            case MoveMember(member_id=id, peer_url=url):
-                assert not self.roster[id].learner
-                assert not any(each.peer == url for each in self.roster.values()), "Peer URLs already exists"
-                self.roster[id].peer = url
-        self.settle()
-
-    def _join(self, step: JoinAsLearner) -> None:
-        machine = self.machines[step.host]
-        assert machine.log is None, "added beside data that is there"
-        assert not machine.running, "added beside an etcd that runs"
-        own_entry = next((entry for entry in self.roster.values() if entry.peer == step.peer_url), None)
-        own_entry = own_entry or self.enlist(step.peer_url, learner=True)
-        self.most_learners = max(self.most_learners, sum(e.learner for e in self.roster.values()))
-        marker = Identity(step.cluster, f"{self.cluster:x}", f"{own_entry.id:x}", step.host)
-        self._write(machine, (FileSpec(step.identity, marker.encode()),))
-
-    def enlist(self, url: str, *, learner: bool) -> MemberEntry:
-        """Add a member to the list, under etcd's conditions."""
-        voters = len(self.voters())
-        needed = quorum(voters + 1) if voters > 1 else 1
-        assert self.serving_voters() >= needed, "etcdserver: unhealthy cluster"
-        assert not any(entry.learner for entry in self.roster.values()), "too many learner members"
-        own_entry = MemberEntry(next(self.free_ids), name="", peer=url, learner=learner, started=False)
-        self.roster[own_entry.id] = own_entry
-        self.settle()
-        return own_entry
-
-    def _promote(self, entry: MemberEntry) -> None:
-        """Promote a learner if its log is up to date. Like etcd, this does not check that it still runs."""
-        machine = next((m for m in self.machines.values() if self.member_id_on.get(m.name) == entry.id), None)
-        assert machine is not None, "can only promote a learner member which is in sync with leader"
-        assert machine.log == self.acknowledged, (
-            "can only promote a learner member which is in sync with leader"
-        )
-        entry.learner = False
-
-    def _remove_member(self, id: int) -> None:
-        if id not in self.roster:
-            return
-        name = next((name for name, owner_id in self.member_id_on.items() if owner_id == id), "")
-        if name and self.leader == name:
-            self.removed_leading.append(name)
-            if self.loses_leaders_removal:
-                return
-        del self.roster[id]
-        if name and self.machines[name].running:
-            self.machines[name].running = self.machines[name].ready = False
-            self.links = {pair for pair in self.links if name not in pair}
-        self.settle()
-        assert self.has_quorum(), "a removal has cost the quorum"
-
-    # -- what an observation sees --------------------------------------------------------------
-
-    def _host(self, machine: Machine, dialled: bool) -> HostState:
-        host = super()._host(machine, dialled)
-        own_entry = self.entry(machine.name)
-        if not self.roster:
-            return host
-        host = replace(host, halting=machine.halting)
-        if host.ids_in_log:  # a new peer URL changes no ID in a log
-            _, id_from_peer_url = host.ids_in_log
-            member = self.member_id_on.get(machine.name, id_from_peer_url)
-            host = replace(host, ids_in_log=(self.cluster, member))
-        leader = self.entry(self.leader) if self.leader else None
-        if host.endpoint and own_entry:
-            leader_id = leader.id if leader and host.endpoint.leader else 0
-            endpoint = replace(
-                host.endpoint,
-                cluster_id=self.cluster,
-                member_id=own_entry.id,
-                leader=leader_id,
-                learner=own_entry.learner,
-            )
-            listed = self.listing() if host.members is not None and not own_entry.learner else None
-            host = replace(host, endpoint=endpoint, members=listed)
-        else:
-            host = replace(host, endpoint=None, members=None)
-        if host.wire and host.wire.links is not None:
-            linked_ids = {
-                peer_entry.id
-                for m in self._connected_members(machine.name)
-                if (peer_entry := self.entry(m.name)) and peer_entry is not own_entry
-            }
-            host = replace(host, wire=replace(host.wire, links=frozenset(linked_ids)))
-        return host
-
-
-def membership_world(desired: DesiredState, extra: Sequence[DesiredState] = ()) -> MembershipWorld:
+def membership_world(desired: DesiredState, extra: Sequence[DesiredState] = ()) -> World:
     """Return a deployed cluster with one acknowledged write, and blank hosts for the additional nodes in `extra`."""
-    world = MembershipWorld(
-        {node.name: Machine(node.name, desired.cluster.peer_url(node)) for node in desired.cluster.nodes}
-    )
+    world = blank_world(desired)
     run(deploy_plan(desired, world.observe()), world)
-    world.list_founders()
+    world.membership.list_founders()
     for wider in extra:
         for node in wider.cluster.nodes:
             world.machines.setdefault(node.name, Machine(node.name, wider.cluster.peer_url(node)))
@@ -288,14 +25,22 @@ def membership_world(desired: DesiredState, extra: Sequence[DesiredState] = ()) 
     return world
 
 
-def growing_cluster(tmp_path: Path, start: int, end: int) -> tuple[DesiredState, MembershipWorld]:
+def rejoining_world(desired: DesiredState) -> World:
+    """Return such a cluster that another tool runs."""
+    world = membership_world(desired)
+    world.attached = Attached(world)
+    world.rejoining = Rejoining(world)
+    return world
+
+
+def growing_cluster(tmp_path: Path, start: int, end: int) -> tuple[DesiredState, World]:
     """Return the desired state for `end` members, and a world that has `start` of them."""
     few = desired_cluster(tmp_path, start)
     many = desired_cluster(tmp_path, end)
     return many, membership_world(few, [many])
 
 
-def lose_data(world: MembershipWorld, name: str, *, all_of_it: bool = False) -> None:
+def lose_data(world: World, name: str, *, all_of_it: bool = False) -> None:
     """Delete a member's data, or with `all_of_it` reinstall its whole host."""
     world.stop(name)
     world.machines[name].log = None

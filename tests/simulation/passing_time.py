@@ -21,11 +21,10 @@ from etcdctl_remote.features.backups.source import DownloadedSnapshot
 from etcdctl_remote.features.backups.stored.manifest import Content, Drill
 from etcdctl_remote.observed.connectivity import wire
 from etcdctl_remote.plan.steps.snapshot import Sums
-from tests.simulation import site
 from tests.simulation.endings import INVENTORY, node_line
-from tests.simulation.machine import Machine
-from tests.simulation.site import ClientHost, SiteWorld
-from tests.simulation.terminal import Answer, Terminal, open_terminal
+from tests.simulation.machine import blank_machines
+from tests.simulation.parts import site
+from tests.simulation.terminal import Answer, Terminal, open_terminal, site_world
 
 READ_CERTIFICATES = Observer.certificates  # saved at import, because a `Terminal` replaces it
 
@@ -51,7 +50,7 @@ class Calendar:
 
 def deployed_calendar(folder: Path, monkeypatch, sections: str = "") -> Calendar:
     """Deploy three members with two clients. `sections` are added to the inventory."""
-    calendar = blank_calendar(SiteWorld, folder, monkeypatch)
+    calendar = blank_calendar(folder, monkeypatch)
     nodes = "".join(map(node_line, calendar.terminal.world.machines))
     text = INVENTORY.format(version="3.6.14", auth="true") + nodes + sections
     (calendar.terminal.folder / "inventory.yaml").write_text(text)
@@ -60,10 +59,9 @@ def deployed_calendar(folder: Path, monkeypatch, sections: str = "") -> Calendar
     return calendar
 
 
-def blank_calendar(kind: type[SiteWorld], folder: Path, monkeypatch) -> Calendar:
+def blank_calendar(folder: Path, monkeypatch) -> Calendar:
     """Return three blank hosts, and two for clients."""
-    machines = {name: Machine(name, f"https://10.0.0.{name[1:]}:2380") for name in ("n1", "n2", "n3")}
-    world = kind(machines, clients={"db1": ClientHost(), "app1": ClientHost()})
+    world = site_world(blank_machines(), clients=("db1", "app1"))
     calendar = Calendar(open_terminal(world, folder / "work", monkeypatch))
 
     def probe_ports(cluster, generation, host):

@@ -34,13 +34,14 @@ from etcdctl_remote.features.recovery import (
 from etcdctl_remote.observed.host.change_record import HostRecord
 from etcdctl_remote.tasks.deploy import START
 from etcdctl_remote.tasks.runner.parts import run_with_parts
-from tests.simulation.attached import AttachedWorld, attached_session
+from tests.simulation.attached import attached_session
 from tests.simulation.builders import FAKE_ARCHIVE
 from tests.simulation.cluster import Crash
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, new_deployment
+from tests.simulation.parts.attached import Attached
+from tests.simulation.parts.snapshots import Snapshots
 from tests.simulation.settling import skip_settling
-from tests.simulation.snapshots import SnapshotWorld
 
 RESTORE = rebuild_policy("restore", outdated=False)  # as without the flag `--outdated`
 LOG_READERS = (
@@ -57,7 +58,7 @@ LOG_READERS = (
     start_refusals,
 )
 """The modules that import `read_logs`."""
-WORLDS = {"ours": SnapshotWorld, "attached": AttachedWorld}
+INSTALLATIONS = ("ours", "attached")
 
 
 @dataclass
@@ -79,7 +80,7 @@ class Operator:
         return self.deployment.world
 
     def session(self):
-        if isinstance(self.world, AttachedWorld):
+        if self.world.attached:
             return attached_session(self.deployment.cluster, self.world)
         return self.deployment.session()
 
@@ -137,10 +138,10 @@ class Operator:
         assert self.world.holds() == [list(keys)] * len(self.world.machines)
         assert self.world.observe().serving.keys() == self.world.machines.keys()
         assert self.note() is None or self.note().done
-        if isinstance(self.world, AttachedWorld):
-            assert not self.world.stopped_api_servers
+        if self.world.attached:
+            assert not self.world.attached.stopped_api_servers
             reported_by_status = read_restores(self.session()).returned_hosts if killed_at_end else ()
-            assert self.world.tools.keys() <= set(reported_by_status)
+            assert self.world.attached.tools.keys() <= set(reported_by_status)
 
     def _run(self, policy, operation, *arguments):
         session = self.session()
@@ -161,8 +162,10 @@ def new_operator(installation, folder, monkeypatch, size=3):
     snapshots = {folder / "old": ["first"], folder / "other": ["other"]}
     for path in snapshots:
         path.write_text(path.name)
-    deployment.world = WORLDS[installation](**vars(deployment.world), snapshots=snapshots)
-    deployment.world.write("second")
+    world = deployment.world
+    world.snapshots = Snapshots(world, snapshots)
+    world.attached = {"ours": None, "attached": Attached(world)}[installation]
+    world.write("second")
     operator = Operator(deployment, folder)
     read_simulated_data(monkeypatch, lambda session: session.world, operator.waits)
     return operator
@@ -170,8 +173,12 @@ def new_operator(installation, folder, monkeypatch, size=3):
 
 def read_simulated_data(monkeypatch, world_of, waits=()):
     """Replace all code that reads etcd's files, because simulated data is not in files."""
+
+    def read_logs(session, state, **_):
+        return world_of(session).snapshots.logs(state)
+
     for module in LOG_READERS:
-        monkeypatch.setattr(module, "read_logs", lambda session, state, **_: world_of(session).logs(state))
+        monkeypatch.setattr(module, "read_logs", read_logs)
     for reader in ("read_from_file", "read_from_host"):
         monkeypatch.setattr(old_keys, reader, lambda *_: old_keys.OldKeys(revision=2))
     for module in (verify_members, rebuild):

@@ -1,4 +1,4 @@
-"""Type command lines into the real program, whose hosts are those of a `SiteWorld`.
+"""Type command lines into the real program, whose hosts are those of a world with a `Site`.
 
 Parser, tasks, sessions, `run_with_parts`, the executor and the certificate store are real. The world stands in for SSH, the
 lock, the observation, what steps do, etcd's API, and the checks of hosts and network.
@@ -12,7 +12,7 @@ import re
 import shlex
 import shutil
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import nullcontext, redirect_stderr, redirect_stdout
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
@@ -49,10 +49,11 @@ from etcdctl_remote.tasks.runner import checked_session
 from etcdctl_remote.tasks.runner.inventory_choice import ENVIRONMENT
 from tests.simulation.accounts import EtcdConnection, accounts_in
 from tests.simulation.builders import FAKE_ARCHIVE
-from tests.simulation.cluster import SimulatedClock
-from tests.simulation.machine import PKI
+from tests.simulation.cluster import SimulatedClock, World
+from tests.simulation.machine import PKI, Machine
+from tests.simulation.parts.site import ClientHost, Site
 from tests.simulation.settling import skip_settling
-from tests.simulation.site import SiteWorld, common_name
+from tests.simulation.site import common_name
 
 CONTEXT = Context()
 # What the transcript keeps of standard error: an error with all that follows it, warnings, and unfinished changes.
@@ -77,7 +78,7 @@ class Moment:
     """The world and the operator's folder at one time."""
 
     title: str
-    world: SiteWorld = field(repr=False)
+    world: World = field(repr=False)
     folder: Path = field(repr=False)
 
 
@@ -85,7 +86,7 @@ class Moment:
 class Terminal:
     """An operator who answers every question with yes, or with the cluster's name."""
 
-    world: SiteWorld
+    world: World
     folder: Path
     transcript: list[str] = field(default_factory=list)
     at_step: Callable[[str], None] = lambda title: None
@@ -186,7 +187,14 @@ class SerialFleet(Fleet):
         return results
 
 
-def open_terminal(world: SiteWorld, folder: Path, monkeypatch: pytest.MonkeyPatch) -> Terminal:
+def site_world(machines: dict[str, Machine], clients: Iterable[str] = ()) -> World:
+    """Return a world for a `Terminal`. `clients` names blank hosts for clients."""
+    world = World(machines)
+    world.site = Site(world, {name: ClientHost() for name in clients})
+    return world
+
+
+def open_terminal(world: World, folder: Path, monkeypatch: pytest.MonkeyPatch) -> Terminal:
     terminal = Terminal(world, folder)
     folder.mkdir()
     skip_settling(monkeypatch)
@@ -216,9 +224,11 @@ def _connect_hosts(terminal: Terminal, patch) -> None:
     def connect(cluster, **options):
         names = [node.name for node in cluster.nodes]
         away = {
-            name: Unreachable(f"{name}: no route to host") for name in names if name in terminal.world.away
+            name: Unreachable(f"{name}: no route to host")
+            for name in names
+            if name in terminal.world.site.away
         }
-        return SerialFleet({name: terminal.world.host(name) for name in names if name not in away}), away
+        return SerialFleet({name: terminal.world.site.host(name) for name in names if name not in away}), away
 
     def observe(observer, paths=None, dials=()):
         state = terminal.world.observe(paths or {}, dials)

@@ -18,9 +18,10 @@ from etcdctl_remote.pki import reading
 from etcdctl_remote.pki.inspect import read_leaf
 from etcdctl_remote.tasks.collection import all_tasks
 from tests.simulation.accounts import accounts_in
-from tests.simulation.machine import Machine
+from tests.simulation.machine import Machine, blank_machine
+from tests.simulation.parts.releases import Releases
+from tests.simulation.parts.site import ClientHost
 from tests.simulation.passing_time import Calendar, blank_calendar
-from tests.simulation.site import ClientHost
 from tests.simulation.terminal import Answer
 
 IDENTITIES = {name: pyrage.x25519.Identity.generate() for name in ("ann", "bob", "eve")}
@@ -97,12 +98,12 @@ class TwoFolders:
 
     def wait(self, **time: float) -> None:
         self.calendar.wait(**time)
-        self.world.fire_timers()
+        self.world.site.fire_timers()
 
     def add_hosts(self, *names: str) -> None:
         """Add blank hosts to a world whose member list can change."""
-        self.world.list_founders()
-        self.world.machines |= {name: Machine(name, f"https://10.0.0.{name[1:]}:2380") for name in names}
+        self.world.membership.list_founders()
+        self.world.machines |= {name: blank_machine(name) for name in names}
 
     def backups(self) -> list[Path]:
         return sorted(path for path in self.root.glob("backups/*") if re.search(r"\.db(\.age)?$", path.name))
@@ -128,7 +129,7 @@ class TwoFolders:
             "timers": {name: _timer(machine) for name, machine in installed.items()},
             "auth": accounts.enabled,
             "rights": sorted({_rights(accounts, name) for name in accounts.users}),
-            "clients": {name: _client_files(host) for name, host in world.clients.items()},
+            "clients": {name: _client_files(host) for name, host in world.site.clients.items()},
         }
 
 
@@ -196,12 +197,14 @@ def _client_files(host: ClientHost) -> dict:
     return places | {"names": _content(files["client.crt"].data), "urls": files["endpoints"].data}
 
 
-def two_folders(kind, folder: Path, monkeypatch) -> TwoFolders:
+def two_folders(folder: Path, monkeypatch, *, releases: bool = True) -> TwoFolders:
     """Deploy `INVENTORY`, and let cron run once in a new checkout of it. The client's host app2 is blank."""
-    site = TwoFolders(blank_calendar(kind, folder, monkeypatch))
+    site = TwoFolders(blank_calendar(folder, monkeypatch))
+    if releases:
+        site.world.releases = Releases(site.world)
     for name, identity in IDENTITIES.items():
         (site.root / name).write_text(str(identity))
-    site.world.clients["app2"] = ClientHost()
+    site.world.site.clients["app2"] = ClientHost()
     site.deploy({})
     site.world.write("first")
     site.write("cron", {})

@@ -7,14 +7,13 @@ import pytest
 from etcdctl_remote.values.dangers import Circumstance, allow_flags
 from tests import exit_codes
 from tests.simulation.endings import deployed_site
-from tests.simulation.site import SiteWorld
 
 pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
 def terminal(tmp_path, monkeypatch):
-    return deployed_site(SiteWorld, tmp_path, monkeypatch)
+    return deployed_site(tmp_path, monkeypatch)
 
 
 def test_routine_work_on_a_sound_cluster_needs_no_code(terminal):

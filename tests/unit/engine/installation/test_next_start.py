@@ -62,7 +62,7 @@ def test_k3s_is_not_restarted():
 @pytest.mark.parametrize("task", [Operator.restart, Operator.restore])
 def test_bad_settings_of_the_last_member_stop_none(operator, task):
     before = starts(operator)
-    operator.world.bad_settings.add(operator.world.leader)  # the leader restarts last
+    operator.world.attached.bad_settings.add(operator.world.leader)  # the leader restarts last
 
     with pytest.raises(Refused, match="would not start"):
         task(operator)

@@ -8,7 +8,7 @@ from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.rollout.planner import plan
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import HostState
-from tests.simulation.cluster import ClusterWorld
+from tests.simulation.cluster import World
 
 
 def with_release(host: HostState, version: str | None, program: str | None = None) -> HostState:
@@ -20,7 +20,7 @@ def with_release(host: HostState, version: str | None, program: str | None = Non
     return replace(host, endpoint=endpoint, members=members, unit=unit)
 
 
-def deploy_refusal(desired: DesiredState, world: ClusterWorld) -> Refused:
+def deploy_refusal(desired: DesiredState, world: World) -> Refused:
     """Assert that planning a deploy is refused and changes nothing, and return the refusal."""
     before = list(world.done)
     with pytest.raises(Refused) as caught:

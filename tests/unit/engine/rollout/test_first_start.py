@@ -22,7 +22,7 @@ from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.data import SetAside
 from etcdctl_remote.plan.steps.node import StartEtcd, StopEtcd
 from tests.simulation.builders import desired_cluster, first_stage_done, with_host
-from tests.simulation.cluster import ClusterWorld, run
+from tests.simulation.cluster import World, run
 
 LOOPING = UnitState(active="activating", sub="auto-restart", enabled="enabled")  # systemd keeps restarting it
 NAMES = ("n1", "n2", "n3")
@@ -66,7 +66,7 @@ def test_data_without_wal_records_or_marker_is_moved_aside(
     assert titles.index("Start all members together") == len(titles) - 1
 
 
-def world_with_stuck_member(desired: DesiredState, name: str) -> ClusterWorld:
+def world_with_stuck_member(desired: DesiredState, name: str) -> World:
     """Return a world in which two members serve, and the third founding member exits at each start."""
     world, _ = first_stage_done(desired)
     world.machines[name].stuck = True

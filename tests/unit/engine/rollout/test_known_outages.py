@@ -42,23 +42,26 @@ from etcdctl_remote.plan.steps.membership import JoinAsLearner, RemoveMember
 from etcdctl_remote.plan.steps.node import RestartEtcd, StopEtcd
 from etcdctl_remote.remote.host import Command, Result
 from tests.simulation.builders import desired_cluster
-from tests.simulation.cluster import run
-from tests.simulation.membership import MemberEntry, MembershipWorld, membership_world
+from tests.simulation.cluster import World, run
+from tests.simulation.membership import membership_world
+from tests.simulation.parts.membership import MemberEntry
 from tests.unit.features.members.removal_plans import leaving_member
 from tests.unit.features.plan_steps import plan_restart
 
 
-def leaderless_steps(world: MembershipWorld) -> Sequence[str]:
+def leaderless_steps(world: World) -> Sequence[str]:
     """Return the steps after which the cluster had no leader."""
-    return world.outages
+    return world.membership.outages
 
 
-def voters_without_data(world: MembershipWorld) -> Sequence[str]:
+def voters_without_data(world: World) -> Sequence[str]:
     """List the voters whose data was removed while they were in the member list. They can never serve again."""
     return [
         name
         for name, machine in world.machines.items()
-        if world.votes(name) and world.member_id_on[name] in world.ids_that_had_data and machine.log is None
+        if world.membership.votes(name)
+        and world.membership.member_id_on[name] in world.membership.ids_that_had_data
+        and machine.log is None
     ]
 
 
@@ -69,10 +72,10 @@ HARMS = (leaderless_steps, voters_without_data)
 class Story:
     """An incident: a cluster, the stages that a tool runs on it, and the text of the gate's refusal."""
 
-    world: MembershipWorld
+    world: World
     stages: Sequence[Stage]
     refusal: str
-    harm: Callable[[MembershipWorld], Sequence[str]] = leaderless_steps
+    harm: Callable[[World], Sequence[str]] = leaderless_steps
 
     def replay(self) -> None:
         """Run the stages in the world."""
@@ -94,7 +97,7 @@ def active_is_not_serving(tmp_path: Path) -> Story:
     """Row 1: the next member was stopped once systemd called the previous one active, 6 s before that served."""
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
-    world.loads_slowly = True
+    world.membership.loads_slowly = True
     return Story(
         world,
         stages_without_waits(plan_restart(desired, world.observe(), ())),
@@ -105,7 +108,7 @@ def active_is_not_serving(tmp_path: Path) -> Story:
 def all_in_one_batch(tmp_path: Path) -> Story:
     """Row 1: up to 30 members were restarted in parallel."""
     world = membership_world(desired_cluster(tmp_path))
-    world.loads_slowly = True
+    world.membership.loads_slowly = True
     return Story(world, [restart_together(["n1", "n2", "n3"])], refusal="the cluster will be unavailable")
 
 
@@ -113,7 +116,7 @@ def all_restart_for_a_new_one(tmp_path: Path) -> Story:
     """Row 2: adding a node changed `initial-cluster`, so every etcd that ran was restarted, all at once."""
     desired = desired_cluster(tmp_path, size=4)
     world = membership_world(desired_cluster(tmp_path), extra=[desired])
-    world.loads_slowly = True
+    world.membership.loads_slowly = True
     plan = add_node.plan(desired, world.observe(), ["n4"])
     assert not [step for step in plan.steps if isinstance(step, RestartEtcd | StopEtcd)]
     return Story(
@@ -149,7 +152,7 @@ def voters_outside_the_inventory(tmp_path: Path) -> Story:
     world = membership_world(desired)
     plan = plan_restart(desired, world.observe(), ())
     for id in (0xD1, 0xD2):
-        world.roster[id] = MemberEntry(id, f"old{id:x}", f"https://10.0.9.{id}:2380")
+        world.membership.roster[id] = MemberEntry(id, f"old{id:x}", f"https://10.0.9.{id}:2380")
     world.settle()
     return Story(world, stages_without_waits(plan), refusal="is a voter but is not in the inventory")
 
@@ -159,7 +162,7 @@ def a_voter_that_never_started(tmp_path: Path) -> Story:
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
     plan = plan_restart(desired, world.observe(), ())
-    world.enlist("https://10.0.9.1:2380", learner=False)
+    world.membership.enlist("https://10.0.9.1:2380", learner=False)
     return Story(world, stages_without_waits(plan), refusal="is a voter that never started")
 
 
@@ -178,7 +181,7 @@ def removal_lost_in_the_election(tmp_path: Path) -> Story:
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
     world.leader = "n1"
-    world.loses_leaders_removal = True
+    world.membership.loses_leaders_removal = True
     plan = plan_removal(desired, world.observe(), "n1")
     (remove,) = (stage for stage in plan.stages if isinstance(stage.steps[0], RemoveMember))
     # Skip the stages before the removal, among them the handover of the leadership.
@@ -230,7 +233,7 @@ def plan_removal(desired: DesiredState, state: ClusterState, name: str) -> Plan:
     return remove_node.plan(leaving_member(desired, state, name), state)
 
 
-def cluster_with_learner(tmp_path: Path) -> tuple[DesiredState, MembershipWorld]:
+def cluster_with_learner(tmp_path: Path) -> tuple[DesiredState, World]:
     """A cluster of one, and a learner that has caught up with it."""
     desired = desired_cluster(tmp_path, size=2)
     world = membership_world(desired_cluster(tmp_path, size=1), extra=[desired])
@@ -301,7 +304,7 @@ def test_wiping_two_hosts_before_removal_loses_the_quorum_without_gates(
     assert voters_without_data(incident.world) == ["n2", "n3"]
     with pytest.raises(AssertionError, match="the list cannot change without a quorum"):
         incident.world.apply(
-            RemoveMember("n1", target="n3", member_id=incident.world.member_id_on["n3"], client=())
+            RemoveMember("n1", target="n3", member_id=incident.world.membership.member_id_on["n3"], client=())
         )
 
 
@@ -324,7 +327,7 @@ def test_promote_refuses_a_learner_that_never_started(
     desired = desired_cluster(tmp_path, size=2)
     world = membership_world(desired_cluster(tmp_path, size=1), extra=[desired])
     url = desired.cluster.peer_url(desired.cluster.node("n2"))
-    world.enlist(url, learner=True)
+    world.membership.enlist(url, learner=True)
     with pytest.raises(Refused, match="n2 was added and never started"):
         promote.plan(desired.cluster, world.observe(), "n2")
 
@@ -342,11 +345,11 @@ def test_leader_hands_over_before_being_removed(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
     world.leader = "n1"
-    world.loses_leaders_removal = True
+    world.membership.loses_leaders_removal = True
     plan = plan_removal(desired, world.observe(), "n1")
     run(plan, world)
-    assert world.removed_leading == []  # no member was removed while it was the leader
-    assert len(world.roster) == 2
+    assert world.membership.removed_leading == []  # no member was removed while it was the leader
+    assert len(world.membership.roster) == 2
     # Row 8's story is this plan without its first two stages.
     assert removal_lost_in_the_election(tmp_path).stages[0].title == plan.stages[2].title
 
@@ -356,7 +359,7 @@ class Etcdctl:
     """A host whose etcdctl changes the world's list."""
 
     name: str
-    world: MembershipWorld
+    world: World
     ignores_learner: bool = False
     """Whether it ignores `--learner`, to simulate a tool that does not pass that flag."""
 
@@ -365,12 +368,12 @@ class Etcdctl:
         words = command.args
         if "add" in words:
             url = next(word.partition("=")[2] for word in words if word.startswith("--peer-urls="))
-            self.world.enlist(url, learner="--learner" in words and not self.ignores_learner)
+            self.world.membership.enlist(url, learner="--learner" in words and not self.ignores_learner)
         entries = [
             {"ID": e.id, "name": e.name if e.started else "", "peerURLs": [e.peer], "isLearner": e.learner}
-            for e in self.world.roster.values()
+            for e in self.world.membership.roster.values()
         ]
-        reply = {"header": {"cluster_id": self.world.cluster, "member_id": 1}, "members": entries}
+        reply = {"header": {"cluster_id": self.world.membership.cluster, "member_id": 1}, "members": entries}
         return Result(0, json.dumps(reply).encode() if "list" in words else b"", b"")
 
 
@@ -385,7 +388,7 @@ def test_unstarted_second_member_is_harmless_only_as_a_learner(tmp_path: Path, i
     steps = add_node.plan(desired, world.observe(), ["n2"]).steps
     (add,) = (step for step in steps if isinstance(step, JoinAsLearner))
     add.run(Etcdctl("n2", world, ignores_learner), lambda done, total: None)  # type: ignore[arg-type]
-    new_id = next(id for id in world.roster if id != world.member_id_on["n1"])
+    new_id = next(id for id in world.membership.roster if id != world.membership.member_id_on["n1"])
     remove = RemoveMember("n1", target="n2", member_id=new_id, client=())
 
     if ignores_learner:
@@ -396,4 +399,4 @@ def test_unstarted_second_member_is_harmless_only_as_a_learner(tmp_path: Path, i
     world.write("meanwhile")
     world.apply(remove)
     assert leaderless_steps(world) == []
-    assert len(world.roster) == 1
+    assert len(world.membership.roster) == 1

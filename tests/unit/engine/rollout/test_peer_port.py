@@ -15,13 +15,13 @@ from etcdctl_remote.engine.rollout.planner import plan
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.plan.steps.membership import MoveMember
 from tests.simulation.builders import desired_cluster
-from tests.simulation.cluster import Crash, run
+from tests.simulation.cluster import Crash, World, run
 from tests.simulation.kills import killed_runs
-from tests.simulation.membership import MembershipWorld, membership_world
+from tests.simulation.membership import membership_world
 from tests.unit.features.plan_steps import moves_and_restarts
 
 
-def cluster_with_new_ports(tmp_path: Path, size: int, **ports: int) -> tuple[DesiredState, MembershipWorld]:
+def cluster_with_new_ports(tmp_path: Path, size: int, **ports: int) -> tuple[DesiredState, World]:
     """Return the desired state with other ports, and a cluster that serves on the old ones."""
     desired = desired_cluster(tmp_path, size)
     world = membership_world(desired)
@@ -42,7 +42,7 @@ def test_each_member_gets_its_new_peer_url_and_then_restarts(tmp_path: Path, siz
 
     run(deploy_plan, world)
     assert not plan(desired, world.observe())
-    assert {entry.peer.rpartition(":")[2] for entry in world.roster.values()} == {"12380"}
+    assert {entry.peer.rpartition(":")[2] for entry in world.membership.roster.values()} == {"12380"}
     assert all(machine.starts == 2 for machine in world.machines.values())  # the first start and one restart
     assert size == 1 or (world.fewest_serving or 0) >= size - 1
 
@@ -66,7 +66,7 @@ def test_stopped_member_gets_its_new_peer_url_before_starting(tmp_path: Path) ->
     assert ("RestartEtcd", "n3") not in moves_and_restarts(deploy_plan)
     run(deploy_plan, world)
     assert not plan(desired, world.observe())
-    assert {entry.peer.rpartition(":")[2] for entry in world.roster.values()} == {"12380"}
+    assert {entry.peer.rpartition(":")[2] for entry in world.membership.roster.values()} == {"12380"}
 
 
 def test_rerun_converges_if_a_member_reboots_during_the_port_change(tmp_path: Path) -> None:
@@ -102,7 +102,7 @@ def test_last_peer_url_update_goes_through_a_member_on_the_new_port(tmp_path: Pa
 def test_peer_port_change_is_refused_while_a_learner_exists(tmp_path: Path) -> None:
     """etcd has had a bug that made a voter of a learner whose URL was changed, so a learner must be promoted first."""
     desired, world = cluster_with_new_ports(tmp_path, size=3, peer=12380)
-    world.roster[world.member_id_on["n2"]].learner = True
+    world.membership.roster[world.membership.member_id_on["n2"]].learner = True
     with pytest.raises(Refused) as caught:
         plan(desired, world.observe())
     assert "run `promote --name n2`, then `deploy`" in caught.value.hosts["n2"]

@@ -29,13 +29,13 @@ from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.builders import desired_cluster
-from tests.simulation.cluster import Crash, run
+from tests.simulation.cluster import Crash, World, run
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import SimulatedSession
 from tests.simulation.execution import FileDeletingHost
 from tests.simulation.fake_hosts import CannedHost, fake_session
 from tests.simulation.machine import Machine
-from tests.simulation.membership import MembershipWorld, lose_data, membership_world
+from tests.simulation.membership import lose_data, membership_world
 from tests.unit.features.members.inventories import THREE_NODES
 from tests.unit.features.members.replacement_plans import plan_replacement, run_and_end_note
 
@@ -57,32 +57,32 @@ def desired(tmp_path: Path) -> DesiredState:
     return three_nodes
 
 
-def open_session(desired: DesiredState, world: MembershipWorld) -> SimulatedSession:
+def open_session(desired: DesiredState, world: World) -> SimulatedSession:
     """Open a session on the inventory as it is now, without a journal."""
     cluster = reader.load(desired.cluster.source)
     fleet = Fleet({node.name: FileDeletingHost(node.name, world) for node in cluster.nodes})
     return SimulatedSession(cluster, fleet, journal=None, ui=UserInterface(), world=world)
 
 
-def remove(desired: DesiredState, world: MembershipWorld, name: str) -> Plan:
+def remove(desired: DesiredState, world: World, name: str) -> Plan:
     """Run the whole task `remove-node`, and return its plan, which is false if there was nothing to do."""
     return run_and_end_note(
         remove_node, open_session(desired, world), unattended_consent(shown=[], confirm="demo"), name
     )
 
 
-def half_removed_world(desired: DesiredState) -> MembershipWorld:
+def half_removed_world(desired: DesiredState) -> World:
     """Return a world in which `remove-node --name n3` was killed once n3 was off the member list."""
     world = membership_world(desired)
     world.steps_until_kill = STEPS_UNTIL_UNLISTED
     with pytest.raises(Crash):
         remove(desired, world, "n3")
     world.steps_until_kill = None
-    assert world.entry("n3") is None
+    assert world.membership.entry("n3") is None
     return world
 
 
-def pending_commands(world: MembershipWorld) -> list[str]:
+def pending_commands(world: World) -> list[str]:
     """List the commands that the notes on all hosts ask to run again."""
     return [change.command for change in pending_change.read(world.observe())]
 
@@ -194,7 +194,7 @@ def test_a_removal_that_was_given_up_is_not_advised_during_a_replacement(desired
     world.steps_until_kill = None
     plan = plan_replacement(desired, world.observe(), "n2", by="")
     run(replace(plan, stages=plan.stages[:3]), world)  # up to the removal of the old member
-    assert world.entry("n2") is None
+    assert world.membership.entry("n2") is None
     assert pending_change.advice(desired.cluster, world.observe())["n2"].problem.startswith(
         "`replace-node --name n2`"
     )
@@ -212,12 +212,12 @@ def test_unfinished_removal_of_a_node_not_in_the_inventory_is_refused(desired: D
 def test_a_replacement_that_did_all_its_steps_only_deletes_its_note(desired: DesiredState) -> None:
     world = membership_world(desired)
     run(plan_replacement(desired, world.observe(), "n2", by=""), world)
-    new_id = world.member_id_on["n2"]
+    new_id = world.membership.member_id_on["n2"]
     assert pending_commands(world) == ["replace-node --name n2"]
     assert not run_and_end_note(
         replace_node, open_session(desired, world), unattended_consent(shown=[], confirm="demo"), "n2", "n2"
     )
-    assert world.member_id_on["n2"] == new_id
+    assert world.membership.member_id_on["n2"] == new_id
     assert pending_commands(world) == []
 
 

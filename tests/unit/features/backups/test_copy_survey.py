@@ -29,8 +29,9 @@ from etcdctl_remote.features.recovery.restore import restore
 from etcdctl_remote.observed.data.copies import CopyKind, DataCopy, rank
 from etcdctl_remote.plan.journal_entries import StrayData
 from etcdctl_remote.plan.steps.restore import SwapData
-from tests.simulation.damaged_cluster import OTHER_DIRECTORY, WRITES, Fate, time_of
+from tests.simulation.damaged_cluster import Fate, time_of
 from tests.simulation.disasters import WITHOUT_QUORUM, new_disaster_operator
+from tests.simulation.parts.damage import OTHER_DIRECTORY, WRITES
 from tests.simulation.rebuilds import RESTORE
 
 CURRENT = Fate.CURRENT
@@ -49,9 +50,9 @@ def operator(tmp_path, monkeypatch):
 def test_status_reads_nothing_of_a_healthy_cluster_and_only_the_logs_of_a_stopped_one(operator):
     operator.back_up(writes=3)
     # `copies` is the ranking, if one was made; `sent` is what the hosts have sent, a `log` or all `files`.
-    assert (operator.status().copies, operator.world.sent) == (None, [])
+    assert (operator.status().copies, operator.world.damage.sent) == (None, [])
     operator.apply_fates(STALE, CURRENT, CURRENT)
-    assert (operator.status().copies, operator.world.sent) == (None, ["log"] * 3)
+    assert (operator.status().copies, operator.world.damage.sent) == (None, ["log"] * 3)
 
 
 def test_recover_takes_data_that_is_older_than_a_backup_only_from_a_named_member(operator):
@@ -119,7 +120,7 @@ def test_latest_continues_a_restore_that_has_put_its_data_on_one_blank_host(tmp_
     steps = restore_latest(operator.copy()).steps
     first_swap = next(index for index, step in enumerate(steps) if isinstance(step, SwapData))
     operator.kill(restore_latest, steps=first_swap + 1)
-    operator.world.without_leader_yet.add("n1")  # restored data that has never been started
+    operator.world.damage.without_leader_yet.add("n1")  # restored data that has never been started
     restore_latest(operator)
     operator.assert_serves(*WRITES[:6])
 
@@ -153,15 +154,15 @@ def test_a_moved_aside_folder_is_examined_only_if_it_is_the_last_written_copy(
     operator, writes_in_backup, best, sent
 ):
     operator.back_up(writes=writes_in_backup)
-    operator.world.kept["n2", "1"] = "", list(WRITES[:6])  # moved-aside.1 on n2, with 6 writes
+    operator.world.snapshots.kept["n2", "1"] = "", list(WRITES[:6])  # moved-aside.1 on n2, with 6 writes
     operator.apply_fates(EMPTIED, EMPTIED, EMPTIED)
     assert operator.advised_command().startswith(f"restore --from {best}")
-    assert operator.world.sent == sent
+    assert operator.world.damage.sent == sent
 
 
 def see_other_directory(operator, writes, cluster_id=None):
     """A task has seen n1 run in another directory, which has this number of writes by now."""
-    operator.world.elsewhere["n1"] = list(WRITES[:writes])
+    operator.world.damage.elsewhere["n1"] = list(WRITES[:writes])
     record = StrayData("n1", cluster_id or operator.world.ids("n1")[0], OTHER_DIRECTORY, wal="")
     operator.session().record_sighting("observation", record, "")
 
@@ -196,7 +197,7 @@ def test_another_directory_without_newer_writes_stops_no_task(operator, sighting
     operator.apply_fates(STALE, others, others)
     assert operator.advised_command() == command
     getattr(operator, command)()
-    assert operator.world.served()["n1"] == list(WRITES[:4])
+    assert operator.world.damage.served()["n1"] == list(WRITES[:4])
 
 
 def test_recover_does_not_pass_over_a_directory_that_it_cannot_examine(operator, monkeypatch):
@@ -305,7 +306,7 @@ def test_a_backup_without_a_quorum_salvages_the_best_member_or_reads_only_the_na
         backup = without_quorum.save_from_remains(
             session, session.observe(), folder / "b", request, with_log=True
         )
-    assert (backup.node, operator.world.sent.count("files")) == (source, downloads)
+    assert (backup.node, operator.world.damage.sent.count("files")) == (source, downloads)
 
 
 @pytest.mark.parametrize(("keys", "is_advised"), [(1, False), (60, True)])

@@ -21,8 +21,9 @@ from etcdctl_remote.features.backups.newer_records import newer_records
 from etcdctl_remote.features.patroni import old_keys
 from etcdctl_remote.plan.journal_entries import Baseline, NewerMember, journal_path
 from etcdctl_remote.values.codes import code_of
-from tests.simulation.damaged_cluster import STALE_WRITES, WRITES, Fate, WithFiles
+from tests.simulation.damaged_cluster import STALE_WRITES, Fate
 from tests.simulation.disasters import WITHOUT_QUORUM, new_disaster_operator
+from tests.simulation.parts.damage import WRITES, Damage
 
 LATER = [f"later{number}" for number in range(6)]
 SERVING = [*WRITES[:STALE_WRITES], *LATER]  # the keys of n1 and n2 after the later writes
@@ -83,8 +84,8 @@ def test_later_writes_do_not_hide_what_a_task_has_seen(operator, seen_by):
 
 def raise_index(monkeypatch):
     """Give the serving members more entries than n3 has, as elections and leases do."""
-    real_endpoint = WithFiles._endpoint
-    monkeypatch.setattr(WithFiles, "_endpoint", lambda *args: replace(real_endpoint(*args), raft_index=100))
+    real_endpoint = Damage.with_progress
+    monkeypatch.setattr(Damage, "with_progress", lambda *args: replace(real_endpoint(*args), raft_index=100))
 
 
 def break_logs(monkeypatch):

@@ -40,7 +40,7 @@ from etcdctl_remote.plan.steps.timer import ForgetTimer
 from etcdctl_remote.plan.traits import diff_of
 from etcdctl_remote.values.secret import Secret
 from tests.simulation.builders import blank_world, deployed_world, desired_cluster
-from tests.simulation.cluster import ClusterWorld, Crash, run
+from tests.simulation.cluster import Crash, World, run
 
 AT = datetime(2026, 11, 21, 6, 0, 0, tzinfo=UTC)
 HOUR = timedelta(hours=1)
@@ -64,7 +64,7 @@ def manifest(at: datetime) -> Manifest:
     )
 
 
-def observe_schedule(desired: DesiredState, world: ClusterWorld, at: datetime = AT) -> ScheduleState:
+def observe_schedule(desired: DesiredState, world: World, at: datetime = AT) -> ScheduleState:
     """Observe the schedule as the operation does. A backup exists once a `TakeBackup` step has run."""
     cluster = desired.cluster
     taken = any(step == str(TakeBackup("")) for _, step in world.done)
@@ -80,18 +80,18 @@ def observe_schedule(desired: DesiredState, world: ClusterWorld, at: datetime = 
     return ScheduleState(state, reports, at, desired.generation.token)
 
 
-def plan_schedule(desired: DesiredState, world: ClusterWorld, request: ScheduleSpec = NO_OPTIONS) -> Plan:
+def plan_schedule(desired: DesiredState, world: World, request: ScheduleSpec = NO_OPTIONS) -> Plan:
     return plan(desired.cluster, observe_schedule(desired, world), request)
 
 
-def scheduled_world(desired: DesiredState, request: ScheduleSpec = NO_OPTIONS) -> ClusterWorld:
+def scheduled_world(desired: DesiredState, request: ScheduleSpec = NO_OPTIONS) -> World:
     """Return a deployed cluster with the schedule installed."""
     world = deployed_world(desired)
     run(plan_schedule(desired, world, request), world)
     return world
 
 
-def installed_schedules(desired: DesiredState, world: ClusterWorld) -> set[Schedule | None]:
+def installed_schedules(desired: DesiredState, world: World) -> set[Schedule | None]:
     return {each.schedule for each in observe_schedule(desired, world).reports.values()}
 
 
@@ -194,7 +194,7 @@ def test_no_schedule_is_written_for_a_user_or_programs_that_are_not_deployed(tmp
 def test_unreachable_node_keeps_its_turn_only_if_already_scheduled(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
 
-    def without_n3(world: ClusterWorld) -> Plan:
+    def without_n3(world: World) -> Plan:
         observed = observe_schedule(desired, world)
         hosts = {name: host for name, host in observed.state.hosts.items() if name != "n3"}
         state = replace(observed.state, hosts=hosts, unreachable={"n3": "timed out"})

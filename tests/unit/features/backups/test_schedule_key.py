@@ -1,6 +1,5 @@
 """`backup.schedule` in the inventory, through the real tasks on simulated hosts."""
 
-from dataclasses import dataclass
 from datetime import timedelta
 
 import pytest
@@ -9,28 +8,25 @@ from etcdctl_remote.desired.host import schedule
 from etcdctl_remote.desired.layout import Layout
 from tests import exit_codes
 from tests.simulation.endings import node_line, take_simulated_backups
-from tests.simulation.machine import Machine
-from tests.simulation.site import SiteWorld, has_timer
-from tests.simulation.snapshots import SnapshotWorld
-from tests.simulation.terminal import open_terminal
+from tests.simulation.machine import blank_machines
+from tests.simulation.parts.snapshots import Snapshots
+from tests.simulation.site import has_timer
+from tests.simulation.terminal import open_terminal, site_world
 
 NAMES = ("n1", "n2", "n3")
 HOUR = timedelta(hours=1)
 GONE = "the backup timer is gone"
 
 
-@dataclass
-class World(SiteWorld, SnapshotWorld):
-    """Hosts with timers, whose data can be restored."""
-
-
-def blank_machines():
-    return {name: Machine(name, f"https://10.0.0.{name[1:]}:2380") for name in NAMES}
+def blank_hosts(snapshots):
+    world = site_world(blank_machines())
+    world.snapshots = Snapshots(world, snapshots)
+    return world
 
 
 @pytest.fixture
 def terminal(tmp_path, monkeypatch):
-    return open_terminal(World(blank_machines()), tmp_path / "work", monkeypatch)
+    return open_terminal(blank_hosts(snapshots={}), tmp_path / "work", monkeypatch)
 
 
 def write_inventory(terminal, value=None):
@@ -72,7 +68,7 @@ def test_deploy_installs_changes_and_removes_the_timer(terminal):
         assert (plan.code, said in plan.out) == (exit_codes.CHANGES, True), plan.out
         terminal.must("deploy -y")
         assert (timers(terminal), inventory(terminal)) == (expected, text)
-        assert terminal.world.manifests  # a first backup was taken
+        assert terminal.world.site.manifests  # a first backup was taken
         assert "nothing to do" in terminal.must("plan").out
     assert "nothing to do" in deploy(terminal, None).out
     assert timers(terminal) == (6 * HOUR, 5)
@@ -165,7 +161,7 @@ def test_a_restore_onto_blank_hosts_brings_the_timer_back_or_says_that_it_is_gon
     terminal.world.write("first")
     take_simulated_backups(terminal, tmp_path, monkeypatch)("nightly")
     if is_blank:
-        terminal.world = World(blank_machines(), snapshots=terminal.world.snapshots)
+        terminal.world = blank_hosts(terminal.world.snapshots.files)
     write_inventory(terminal, value)
     restored = terminal.must("restore --from nightly")
     assert (timers(terminal), GONE in restored.err) == (expected, is_told)

@@ -37,7 +37,7 @@ from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from etcdctl_remote.values.secret import Secret
 from tests.simulation.builders import blank_world
-from tests.simulation.cluster import ClusterWorld, run
+from tests.simulation.cluster import World, run
 from tests.unit.features.certificates.revocations import (
     NOW,
     desired_with_store,
@@ -48,7 +48,7 @@ from tests.unit.features.certificates.revocations import (
 )
 
 
-def deploy_world(desired: DesiredState) -> ClusterWorld:
+def deploy_world(desired: DesiredState) -> World:
     world = blank_world(desired)
     with_archive = replace(desired, archives={"amd64": Archive(Path("etcd.tar.gz"), sha256="0" * 64, size=1)})
     run(deploy_planner.plan(with_archive, world.observe()), world)

@@ -17,7 +17,7 @@ from etcdctl_remote.features.recovery import from_survivor, recover, restore, un
 from tests.simulation.cluster import run
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, new_deployment, parse_inventory
-from tests.simulation.snapshots import SnapshotWorld
+from tests.simulation.parts.snapshots import Snapshots
 from tests.unit.features.recovery.restore_plans import BACKUP, plan_restore, survivor_logs
 
 
@@ -53,7 +53,8 @@ def test_sealed_key_signs_due_leaves_for_rebuilt_hosts(
     )
     deployment = new_deployment(tmp_path, pki=sealing)
     # The same cluster, in a simulation that knows snapshots. The backup holds the key `first`.
-    world = deployment.world = SnapshotWorld(**vars(deployment.world), snapshots={BACKUP.path: ["first"]})
+    world = deployment.world
+    world.snapshots = Snapshots(world, {BACKUP.path: ["first"]})
 
     # Skip what needs a real etcd or real files.
     monkeypatch.setattr(restore.rebuild, "verify_members", lambda *args: None)

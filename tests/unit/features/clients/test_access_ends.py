@@ -3,7 +3,7 @@
 The site has the clients `pg` on db1 and `billing` on app1.
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 import pyrage
 import pytest
@@ -17,23 +17,17 @@ from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.pki.store import KEPT, Store
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from tests import exit_codes
+from tests.simulation import observation
 from tests.simulation.endings import deployed_site
-from tests.simulation.membership import MembershipWorld
-from tests.simulation.site import SiteWorld
 
 pytestmark = pytest.mark.slow
 
 CURRENT = "/etc/etcd/pki/current"  # a link to the files in use, named by their hash
 
 
-@dataclass
-class MembersSite(SiteWorld, MembershipWorld):
-    """A site whose members can change."""
-
-
 @pytest.fixture
 def terminal(tmp_path, monkeypatch):
-    return deployed_site(SiteWorld, tmp_path, monkeypatch, with_auth=False)
+    return deployed_site(tmp_path, monkeypatch, with_auth=False)
 
 
 def advice(terminal):
@@ -97,12 +91,12 @@ def test_a_closed_peer_port_keeps_the_list_from_no_member(terminal, monkeypatch)
     assert revoke_new_certificate(terminal, "first").code == 0
     machines = terminal.world.members()
     first_lists = {machine.paths[CURRENT].target for machine in machines}
-    observe_wire = SiteWorld._wire
+    observe_wire = observation.wire
 
     def without_peers(*arguments):
         return replace(observe_wire(*arguments), peer=Served(error="connection refused"), links=frozenset())
 
-    monkeypatch.setattr(SiteWorld, "_wire", without_peers)
+    monkeypatch.setattr(observation, "wire", without_peers)
     monkeypatch.setattr(confirmation, "refuse_unreachable_peers", refuse_restarts)
     assert "open connections still work" in revoke_new_certificate(terminal, "second").err
     assert first_lists.isdisjoint(machine.paths[CURRENT].target for machine in machines)
@@ -118,7 +112,7 @@ def test_cron_renews_in_a_paused_ca_replacement_of_0_7_with_a_list(terminal, mon
 
 
 def certificate_of_billing(terminal):
-    return terminal.world.clients["app1"].files("current")["client.crt"].data
+    return terminal.world.site.clients["app1"].files("current")["client.crt"].data
 
 
 @pytest.mark.parametrize("task", ["rotate-certs --if-needed", "rotate-certs --force", "rotate-certs --ca"])
@@ -222,9 +216,9 @@ def test_status_names_a_deleted_client_until_it_is_revoked(terminal):
 
 @pytest.mark.parametrize("is_cleaned", [True, False])
 def test_status_names_a_removed_node_only_while_its_host_has_working_keys(tmp_path, monkeypatch, is_cleaned):
-    terminal = deployed_site(MembersSite, tmp_path, monkeypatch, size=4, with_auth=False)
+    terminal = deployed_site(tmp_path, monkeypatch, size=4, with_auth=False, rolling=True)
     if not is_cleaned:
-        terminal.world.take_away("n4")
+        terminal.world.site.take_away("n4")
     terminal.must("remove-node --name n4")
     for _ in range(KEPT):  # the generation with the node's certificates is deleted
         terminal.must("rotate-certs --force")

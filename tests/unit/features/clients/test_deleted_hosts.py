@@ -13,10 +13,9 @@ from etcdctl_remote.pki import crl
 from etcdctl_remote.values.secret import Login, Secret
 from tests import exit_codes
 from tests.simulation.accounts import accounts_in
-from tests.simulation.endings import deployed_site, take_simulated_backups
+from tests.simulation.endings import allow_rebuilds, deployed_site, take_simulated_backups
 from tests.simulation.machine import PKI
-from tests.simulation.rebuild_world import RebuildWorld
-from tests.simulation.site import ClientHost, SiteWorld
+from tests.simulation.parts.site import ClientHost
 from tests.simulation.two_folders import two_folders
 from tests.unit.features.converge.commits import check_out, share
 
@@ -25,8 +24,8 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture
 def terminal(tmp_path, monkeypatch):
-    terminal = deployed_site(SiteWorld, tmp_path, monkeypatch)
-    terminal.world.clients |= {name: ClientHost() for name in ("db2", "db3", "app2")}
+    terminal = deployed_site(tmp_path, monkeypatch)
+    terminal.world.site.clients |= {name: ClientHost() for name in ("db2", "db3", "app2")}
     terminal.edit("[db1]", "[db1, db2]")
     terminal.edit("[app1]", "[app1, app2]")
     terminal.must("deploy")
@@ -35,7 +34,7 @@ def terminal(tmp_path, monkeypatch):
 
 def working_secrets(terminal, host):
     """Name the secrets that the application on a host has loaded, and that some member accepts."""
-    files = terminal.world.clients[host].files("loaded")
+    files = terminal.world.site.clients[host].files("loaded")
     serial = f"{x509.load_pem_x509_certificate(files['client.crt'].data).serial_number:x}"
     lists = (member.visible_paths().get(f"{PKI}/current/ca.crl") for member in terminal.world.members())
     working = set()
@@ -116,7 +115,7 @@ def test_it_is_a_danger_if_the_application_cannot_follow(terminal, old, new, kep
 
 @pytest.mark.parametrize("hosts", ["{db1: 10.0.1.1, db2: 10.0.1.2}", "[db1, db3]"])
 def test_another_address_or_name_of_a_host_is_no_deletion(terminal, hosts):
-    terminal.world.clients["db3"] = terminal.world.clients["db2"]
+    terminal.world.site.clients["db3"] = terminal.world.site.clients["db2"]
     steps = list(terminal.world.done)
     terminal.edit("[db1, db2]", hosts)
     terminal.must("deploy")
@@ -145,7 +144,7 @@ def test_an_old_copy_that_lacks_a_host_is_a_danger(terminal):
 
 
 def test_the_deploy_that_renames_a_client_revokes_its_former_certificate(terminal):
-    terminal.world.clients["app3"] = ClientHost()
+    terminal.world.site.clients["app3"] = ClientHost()
     terminal.edit(
         "billing: {prefix: /billing/, hosts: [app1, app2]}", "invoices: {prefix: /billing/, hosts: [app3]}"
     )
@@ -155,7 +154,8 @@ def test_the_deploy_that_renames_a_client_revokes_its_former_certificate(termina
 
 
 def test_a_host_that_a_restore_has_served_is_no_new_name_of_a_deleted_one(tmp_path, monkeypatch):
-    site = two_folders(RebuildWorld, tmp_path, monkeypatch)
+    site = two_folders(tmp_path, monkeypatch, releases=False)
+    allow_rebuilds(site.world)
     take_simulated_backups(site.terminal, tmp_path, monkeypatch)("saved")
     site.deploy({"clients": {"billing": {"hosts": {"app1": None, "app2": {}}}}}, "restore --from saved")
     site.as_lead("deploy")

@@ -5,7 +5,6 @@ import pytest
 from tests import exit_codes
 from tests.simulation.accounts import accounts_in
 from tests.simulation.endings import deployed_site
-from tests.simulation.site import SiteWorld
 
 
 @pytest.mark.parametrize(
@@ -17,7 +16,7 @@ from tests.simulation.site import SiteWorld
     ],
 )
 def test_an_edit_that_changes_access_needs_its_code(tmp_path, monkeypatch, old, new, code):
-    terminal = deployed_site(SiteWorld, tmp_path, monkeypatch)
+    terminal = deployed_site(tmp_path, monkeypatch)
     before = accounts_in(terminal.world.acknowledged)
     terminal.edit(old, new)
 

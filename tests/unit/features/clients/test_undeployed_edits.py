@@ -11,8 +11,8 @@ from cryptography import x509
 from etcdctl_remote.pki.clients.issued import read_register
 from tests import exit_codes
 from tests.simulation.accounts import accounts_in
+from tests.simulation.parts.site import ClientHost
 from tests.simulation.passing_time import deployed_calendar
-from tests.simulation.site import ClientHost
 from tests.simulation.terminal import Answer
 
 pytestmark = pytest.mark.slow
@@ -29,13 +29,13 @@ EDITS = {
 @pytest.fixture
 def site(tmp_path, monkeypatch):
     site = deployed_calendar(tmp_path, monkeypatch)
-    site.terminal.world.clients |= {"db2": ClientHost(), "app2": ClientHost()}
+    site.terminal.world.site.clients |= {"db2": ClientHost(), "app2": ClientHost()}
     return site
 
 
 def certificate(site, host):
     return x509.load_pem_x509_certificate(
-        site.terminal.world.clients[host].files("loaded")["client.crt"].data
+        site.terminal.world.site.clients[host].files("loaded")["client.crt"].data
     )
 
 
@@ -48,7 +48,7 @@ def as_deployed(site):
     world = site.terminal.world
     files = {
         (host, name): (file.path.rsplit("/", 2)[0], file.mode, file.group, name in RENEWED or file.data)
-        for host, client in world.clients.items()
+        for host, client in world.site.clients.items()
         for name, file in client.files("current").items()
     }
     accounts = accounts_in(world.acknowledged)
@@ -62,17 +62,17 @@ def as_deployed(site):
 )
 def test_no_other_task_applies_an_edit(site, line):
     before = as_deployed(site)
-    sets = [site.terminal.world.clients["db1"].links["loaded"]]
+    sets = [site.terminal.world.site.clients["db1"].links["loaded"]]
     for old, new in EDITS.items():
         site.terminal.edit(old, new)
     site.wait(days=300)
     answer = site.terminal.must(line)
     assert as_deployed(site) == before
-    assert site.terminal.world.clients["db1"].links["loaded"] not in sets
+    assert site.terminal.world.site.clients["db1"].links["loaded"] not in sets
     assert answer == SILENCE or line != "maintain -y"
 
     site.terminal.must("deploy")
-    assert all(client.files("current") for client in site.terminal.world.clients.values())
+    assert all(client.files("current") for client in site.terminal.world.site.clients.values())
 
 
 def test_cron_keeps_the_key_type_the_endpoints_and_the_targets_of_prometheus(site):
@@ -90,7 +90,7 @@ def test_cron_keeps_the_key_type_the_endpoints_and_the_targets_of_prometheus(sit
 def test_only_deploy_replaces_a_lost_key_because_nothing_else_shows_its_group(site):
     site.terminal.edit("hosts: [db1]", "hosts: [db1], group: postgres")
     site.terminal.must("deploy")
-    host = site.terminal.world.clients["db1"]
+    host = site.terminal.world.site.clients["db1"]
     del host.files("current")["client.key"]
     site.terminal.must("rotate-certs --force")
     assert "client.key" not in host.files("current")

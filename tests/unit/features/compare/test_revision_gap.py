@@ -19,9 +19,10 @@ from etcdctl_remote.observed.member.member_state import Endpoint
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.membership import PromoteMember
 from etcdctl_remote.remote.fleet import Fleet
-from tests.simulation.damaged_cluster import Base, Fate
+from tests.simulation.damaged_cluster import Fate
 from tests.simulation.disasters import new_disaster_operator
 from tests.simulation.fake_hosts import CannedHost, command_result
+from tests.simulation.parts.damage import Base
 
 STATUS = Endpoint(
     cluster_id=1,
@@ -92,7 +93,7 @@ def with_empty_n3(tmp_path, monkeypatch):
     """Return an operator of a simulated cluster that was restored by hand, but on n3 without the snapshot."""
     operator = new_disaster_operator("ours", tmp_path, monkeypatch)
     operator.apply_fates(*[Fate.RESTORED_BY_HAND] * 3)
-    operator.world.bases["n3"] = Base()  # n3 has none of the restored keys
+    operator.world.damage.bases["n3"] = Base()  # n3 has none of the restored keys
     operator.world.machines["n3"].log = []
     return operator
 
@@ -126,7 +127,7 @@ def test_a_new_member_without_the_keys_is_not_told_to_join_again(with_empty_n3):
 
 def test_no_restore_is_advised_if_the_new_members_without_the_keys_are_the_majority(with_empty_n3):
     """A backup would save their data, and its restore would take the keys from the last member that has them."""
-    with_empty_n3.world.bases["n2"] = Base()
+    with_empty_n3.world.damage.bases["n2"] = Base()
     with_empty_n3.world.machines["n2"].log = []
     session = with_empty_n3.session()
     session.observe()

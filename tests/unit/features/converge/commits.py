@@ -3,7 +3,6 @@
 import json
 import re
 import shutil
-from dataclasses import dataclass
 from datetime import timedelta
 
 from etcdctl_remote.pki.inspect import Leaf
@@ -11,17 +10,9 @@ from tests.cluster.folders import new_identity
 from tests.simulation.accounts import keys_in
 from tests.simulation.endings import node_line
 from tests.simulation.machine import Machine
-from tests.simulation.membership import MembershipWorld
-from tests.simulation.releases import ReleaseWorld
-from tests.simulation.site import SiteWorld
 
 OLD = "3.5.37"
 NEW = "3.6.18"
-
-
-@dataclass
-class World(SiteWorld, ReleaseWorld, MembershipWorld):
-    pass
 
 
 def add(site, *names):

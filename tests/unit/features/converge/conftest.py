@@ -4,7 +4,7 @@ import pytest
 
 from etcdctl_remote.features.releases import first_backup
 from tests.simulation.endings import deployed_site
-from tests.unit.features.converge.commits import OLD, World
+from tests.unit.features.converge.commits import OLD
 
 
 @pytest.fixture(autouse=True)
@@ -16,4 +16,4 @@ def backups_work(monkeypatch):
 @pytest.fixture
 def site(tmp_path, monkeypatch):
     """Three members of the old version, with clients, auth and a timer. The host n4 is blank."""
-    return deployed_site(World, tmp_path, monkeypatch, version=OLD)
+    return deployed_site(tmp_path, monkeypatch, version=OLD, rolling=True)

@@ -4,10 +4,11 @@ import pytest
 
 from etcdctl_remote.desired.inventory.init import DEFAULT_VERSION
 from tests.simulation.endings import deployed_site
+from tests.simulation.parts.releases import Releases
+from tests.simulation.terminal import site_world
 from tests.unit.features.converge.commits import (
     NEW,
     OLD,
-    World,
     add,
     check_out,
     deploy,
@@ -27,7 +28,7 @@ def test_unreachable_marked_members_do_not_give_way_to_an_empty_cluster(site):
     share(site)
     add(site, "n4", "n5", "n6")
     retire(site, "n1", "n2", "n3")
-    site.world.away |= {"n1", "n2", "n3"}  # only SSH fails
+    site.world.site.away |= {"n1", "n2", "n3"}  # only SSH fails
     check_out(site)
     assert "may be running on hosts with `remove: true`" in refusal(site, code=3)
 
@@ -38,7 +39,7 @@ def test_unreachable_marked_members_do_not_give_way_to_an_empty_cluster(site):
     ids=["node", "client"],
 )
 def test_an_old_mark_does_not_remove_what_has_come_back(tmp_path, monkeypatch, mark):
-    site = deployed_site(World, tmp_path, monkeypatch, size=4)
+    site = deployed_site(tmp_path, monkeypatch, size=4, rolling=True)
     unmarked = inventory_of(site)
     mark(site)
     marked = inventory_of(site)
@@ -51,7 +52,7 @@ def test_an_old_mark_does_not_remove_what_has_come_back(tmp_path, monkeypatch, m
 
 def test_the_commit_of_a_failed_upgrade_can_be_reverted(site):
     before = inventory_of(site)
-    site.world.broken |= {(name, NEW) for name in ("n1", "n2", "n3")}
+    site.world.releases.broken |= {(name, NEW) for name in ("n1", "n2", "n3")}
     site.edit(OLD, NEW)
     check_out(site, keep_store=True)
     assert site.run_as_script("deploy -y").code == 1
@@ -93,7 +94,7 @@ def test_a_killed_move_of_all_members_continues_from_a_new_checkout(site, step):
 
 
 def test_a_single_member_vouches_for_the_store_while_it_grows(tmp_path, monkeypatch):
-    site = deployed_site(World, tmp_path, monkeypatch, size=1)
+    site = deployed_site(tmp_path, monkeypatch, size=1, rolling=True)
     share(site)
     add(site, "n2", "n3")
     check_out(site)
@@ -125,7 +126,10 @@ def test_a_new_checkout_deploys_again_after_a_destroy(site):
     """The hosts vouch only for the store from before the destroy, which has the clients' secrets and records a cluster."""
     share(site)
     site.must("destroy")
-    site.world = World({name: site.world.machines[name] for name in NODES}, clients=site.world.clients)
+    old = site.world
+    site.world = site_world({name: old.machines[name] for name in NODES})
+    site.world.site.clients = old.site.clients
+    site.world.releases = Releases(site.world)
     check_out(site)
     assert site.run_as_script("deploy -y").code == 0, site.transcript[-1]
     site.must("plan")

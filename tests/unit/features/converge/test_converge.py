@@ -11,11 +11,11 @@ from etcdctl_remote.features.releases import first_backup
 from etcdctl_remote.plan.steps.trial_start import TrialStart
 from tests.simulation.accounts import accounts_in
 from tests.simulation.endings import Change, advice_of_status, deployed_site, node_line
+from tests.simulation.parts.releases import Releases
 from tests.simulation.site import has_timer
 from tests.unit.features.converge.commits import (
     NEW,
     OLD,
-    World,
     add,
     change_everything,
     deploy,
@@ -39,12 +39,12 @@ def test_one_deploy_joins_removes_and_upgrades(site):
     removed = site.world.machines["n3"]
     assert (removed.unit, removed.log, has_timer(removed)) == ("", None, False)
     assert has_timer(site.world.machines["n4"])
-    assert "10.0.0.3" not in site.world.clients["db1"].files("loaded")["endpoints"].data.decode()
+    assert "10.0.0.3" not in site.world.site.clients["db1"].files("loaded")["endpoints"].data.decode()
     assert "odd number" not in plan, "four voters are only a passing state"
 
 
 def test_a_dead_member_leaves_before_the_new_one_joins_and_is_ignored_afterwards(site):
-    site.world.take_away("n3")
+    site.world.site.take_away("n3")
     change_everything(site)
     _, done = deploy(site, "--confirm demo")
     assert place(done, "remove n3 ") < place(done, "learner")
@@ -65,7 +65,7 @@ def test_the_whole_cluster_moves_to_other_hosts(site):
 
 
 def test_a_single_member_moves_to_another_host_and_its_clients_follow_first(tmp_path, monkeypatch):
-    site = deployed_site(World, tmp_path, monkeypatch, size=1)
+    site = deployed_site(tmp_path, monkeypatch, size=1, rolling=True)
     add(site, "n2")
     retire(site, "n1")
     site.edit("billing: {", "billing: {reload: systemctl reload billing, ")
@@ -74,7 +74,7 @@ def test_a_single_member_moves_to_another_host_and_its_clients_follow_first(tmp_
 
 
 def test_one_member_grows_to_three_before_it_restarts(tmp_path, monkeypatch):
-    site = deployed_site(World, tmp_path, monkeypatch, size=1, version=OLD)
+    site = deployed_site(tmp_path, monkeypatch, size=1, version=OLD, rolling=True)
     add(site, "n2", "n3")
     site.edit(OLD, NEW)
     deploy(site)  # `-y` would not accept an outage
@@ -82,7 +82,7 @@ def test_one_member_grows_to_three_before_it_restarts(tmp_path, monkeypatch):
 
 
 def test_the_risk_of_a_later_removal_is_shown_before_the_first(tmp_path, monkeypatch):
-    site = deployed_site(World, tmp_path, monkeypatch, size=4)
+    site = deployed_site(tmp_path, monkeypatch, size=4, rolling=True)
     retire(site, "n3", "n4")
     assert "--confirm demo" in refusal(site, code=2)
     deploy(site, "--confirm demo")
@@ -90,14 +90,14 @@ def test_the_risk_of_a_later_removal_is_shown_before_the_first(tmp_path, monkeyp
 
 
 def test_an_intermediate_version_is_not_written_into_the_inventory(tmp_path, monkeypatch):
-    site = deployed_site(World, tmp_path, monkeypatch, version="3.5.21")
+    site = deployed_site(tmp_path, monkeypatch, version="3.5.21", rolling=True)
     site.edit("3.5.21", NEW)
     _, done = deploy(site)
     assert done.count("n1: restart etcd") == 2
 
 
 def test_auth_is_turned_on_after_the_upgrade(tmp_path, monkeypatch):
-    site = deployed_site(World, tmp_path, monkeypatch, version=OLD, with_auth=False)
+    site = deployed_site(tmp_path, monkeypatch, version=OLD, with_auth=False, rolling=True)
     change_everything(site)
     site.edit("auth: false", "auth: true\npki: {names: [etcd.example.org]}")
     deploy(site)
@@ -122,9 +122,9 @@ def test_a_marked_client_loses_its_files_its_user_and_its_certificate(site):
     site.edit("billing: {", "billing: {remove: true, ")
     plan, _ = deploy(site)
     assert plan.splitlines()[0] == "deploy demo: 1 client to remove"
-    assert site.world.clients["app1"].sets == {}
+    assert site.world.site.clients["app1"].sets == {}
     assert "billing" not in accounts_in(site.world.acknowledged).users
-    site.world.take_away("app1")
+    site.world.site.take_away("app1")
     assert "billing" not in site.must("deploy").err
 
 
@@ -157,7 +157,7 @@ def test_a_version_that_cannot_be_had_is_refused_before_a_node_joins(site, monke
 
 
 def test_a_stopped_member_is_refused_before_a_marked_one_leaves_for_an_upgrade(tmp_path, monkeypatch):
-    site = deployed_site(World, tmp_path, monkeypatch, size=5, version=OLD)
+    site = deployed_site(tmp_path, monkeypatch, size=5, version=OLD, rolling=True)
     site.world.stop("n1")
     retire(site, "n5")
     site.edit(OLD, NEW)
@@ -169,7 +169,7 @@ def test_a_stopped_member_is_refused_before_a_marked_one_leaves_for_an_upgrade(t
     [("remove-node --name n3", "after n1: remove n3"), ("downgrade --to 3.5", "after n3: restart etcd")],
 )
 def test_deploy_does_not_undo_the_unfinished_work_of_another_task(tmp_path, monkeypatch, command, moment):
-    site = deployed_site(World, tmp_path, monkeypatch)
+    site = deployed_site(tmp_path, monkeypatch, rolling=True)
     site.return_to(next(point for point in site.kill_points(command) if moment in point.title))
     refusal(site)
 
@@ -177,11 +177,11 @@ def test_deploy_does_not_undo_the_unfinished_work_of_another_task(tmp_path, monk
 def test_due_certificates_are_renewed_without_a_restart(site, monkeypatch):
     make_due(monkeypatch)
     site.edit("nodes:", "pki: {leaf_days: 730}\nnodes:")
-    before = site.world.clients["app1"].files("current")["client.crt"]
+    before = site.world.site.clients["app1"].files("current")["client.crt"]
     plan, done = deploy(site)
     assert plan.splitlines()[0] == "deploy demo: 9 certificates due"
     assert not any("restart etcd" in step for step in done)
-    assert site.world.clients["app1"].files("current")["client.crt"] != before
+    assert site.world.site.clients["app1"].files("current")["client.crt"] != before
     assert "no node's certificate is due" in site.must("rotate-certs").err
 
 
@@ -259,14 +259,14 @@ def test_an_inventory_needs_a_node_that_stays(site):
 
 
 def test_a_version_that_fails_its_trial_changes_no_member(site, monkeypatch):
-    do_step = World._do_release_step
+    do_step = Releases.do
 
-    def refuse_new(world, step):
+    def refuse_new(releases, step):
         if isinstance(step, TrialStart) and step.version == NEW:
             raise Refused(f"{step.host}: etcd {NEW} would not start with these settings")
-        do_step(world, step)
+        return do_step(releases, step)
 
-    monkeypatch.setattr(World, "_do_release_step", refuse_new)
+    monkeypatch.setattr(Releases, "do", refuse_new)
     change_everything(site)
     assert "would not start" in site.run_as_script("deploy -y").err
     assert site.world.listed() == {"n1", "n2", "n3"}
@@ -277,7 +277,7 @@ def test_no_member_leaves_if_its_successor_could_not_get_a_certificate(site, mon
     site.edit("nodes:\n", "pki: {ca_key: {protect: passphrase, passphrase: 'env:CA_PASS'}}\nnodes:\n")
     site.must("certs.init")
     monkeypatch.delenv("CA_PASS")
-    site.world.take_away("n3")
+    site.world.site.take_away("n3")
     retire(site, "n3")
     add(site, "n4")
     assert "$CA_PASS is not set" in refusal(site, "deploy --confirm demo", code=2)
@@ -295,7 +295,7 @@ def test_a_marked_client_that_cannot_be_revoked_still_loses_its_files_and_its_us
     site.edit("billing: {", "billing: {remove: true, ")
     plan, _ = deploy(site)
     assert "the CA's key is not on this computer" in plan
-    assert site.world.clients["app1"].sets == {}
+    assert site.world.site.clients["app1"].sets == {}
     assert "billing" not in accounts_in(site.world.acknowledged).users
 
 

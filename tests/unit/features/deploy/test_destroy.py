@@ -28,13 +28,13 @@ from etcdctl_remote.plan.steps.data import MoveAside
 from etcdctl_remote.plan.steps.node import ForgetUnit, Remove, StopEtcd
 from etcdctl_remote.values.codes import Coded
 from tests.simulation.builders import blank_world, deployed_world, desired_cluster, foreign_world
-from tests.simulation.cluster import IDENTITY, MARKER, ClusterWorld, Crash, Machine, run
+from tests.simulation.cluster import IDENTITY, MARKER, Crash, Machine, World, run
 from tests.simulation.kills import killed_runs
 
 DATES = defaultdict(lambda: "20261121T050000")  # each host's stamp for its moved-aside data
 
 
-def plan_destroy(desired: DesiredState, world: ClusterWorld, *, delete_data: bool = False) -> Plan:
+def plan_destroy(desired: DesiredState, world: World, *, delete_data: bool = False) -> Plan:
     """Plan from only the paths that the operation observes."""
     return plan(
         desired.cluster,
@@ -191,7 +191,7 @@ def test_deploy_works_again_after_a_destroy(tmp_path: Path) -> None:
     world = deployed_world(desired)
     run(plan_destroy(desired, world), world)
     # The same machines in a new world, which has forgotten the old cluster's members and writes.
-    again = ClusterWorld({name: replace(machine, aside=[]) for name, machine in world.machines.items()})
+    again = World({name: replace(machine, aside=[]) for name, machine in world.machines.items()})
     run(planner.plan(desired, again.observe()), again)
     assert again.has_quorum()
     assert not planner.plan(desired, again.observe())

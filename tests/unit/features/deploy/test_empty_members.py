@@ -9,9 +9,10 @@ import pytest
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.features.deploy import deploy
 from tests.simulation.consent import unattended_consent
-from tests.simulation.damaged_cluster import STALE_WRITES, WRITES, Fate
+from tests.simulation.damaged_cluster import STALE_WRITES, Fate
 from tests.simulation.disasters import new_disaster_operator
 from tests.simulation.machine import MARKER
+from tests.simulation.parts.damage import WRITES
 
 REFUSAL = r"n3 has none of the cluster's data.*\n.*`replace-node --name n3`"
 
@@ -26,7 +27,7 @@ def two_restored(installation, folder, monkeypatch):
 def leave_failed_first_start(world):
     """Give n3 an empty log that has never had a leader."""
     world.machines["n3"].log = []
-    world.without_leader_yet.add("n3")
+    world.damage.without_leader_yet.add("n3")
 
 
 @pytest.mark.parametrize(("task", "has_log"), [("start", False), ("start", True), ("restart", True)])

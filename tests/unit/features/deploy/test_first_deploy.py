@@ -10,17 +10,15 @@ import pytest
 
 from etcdctl_remote.engine.session.consent import Consent
 from tests import exit_codes
-from tests.simulation.machine import Machine
-from tests.simulation.site import SiteWorld
-from tests.simulation.terminal import open_terminal
+from tests.simulation.machine import blank_machines
+from tests.simulation.terminal import open_terminal, site_world
 
 INVENTORY = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 10.0.0.1, n2: 10.0.0.2, n3: 10.0.0.3}\n'
 
 
 @pytest.fixture
 def terminal(tmp_path, monkeypatch):
-    machines = {f"n{number}": Machine(f"n{number}", f"https://10.0.0.{number}:2380") for number in (1, 2, 3)}
-    terminal = open_terminal(SiteWorld(machines), tmp_path / "work", monkeypatch)
+    terminal = open_terminal(site_world(blank_machines()), tmp_path / "work", monkeypatch)
     (terminal.folder / "inventory.yaml").write_text(INVENTORY)
     return terminal
 

@@ -12,9 +12,9 @@ from etcdctl_remote.features.backups.stored.manifest import name_of
 from tests.cluster.folders import new_identity
 from tests.simulation.endings import node_line
 from tests.simulation.fake_hosts import command_result
-from tests.simulation.machine import Machine
-from tests.simulation.site import SiteHost, SiteWorld
-from tests.simulation.terminal import TYPED, open_terminal
+from tests.simulation.machine import blank_machines
+from tests.simulation.site import SiteHost
+from tests.simulation.terminal import TYPED, open_terminal, site_world
 from tests.unit.features.converge.commits import check_out
 
 NODES = ("n1", "n2", "n3")
@@ -22,7 +22,7 @@ DEPLOY = "deploy --yes -o json"
 
 
 def blank_hosts():
-    return SiteWorld({name: Machine(name, f"https://10.0.0.{name[1:]}:2380") for name in NODES})
+    return site_world(blank_machines())
 
 
 @pytest.fixture

@@ -8,7 +8,6 @@ from etcdctl_remote.observed.host.file_state import PathState
 from tests import exit_codes
 from tests.shells import runs
 from tests.simulation.endings import TYPED, deployed_site
-from tests.simulation.site import SiteWorld
 
 BACKUP = "/var/backups/etcd-demo/demo-20261121T060000Z.db"
 COPIES = {
@@ -28,7 +27,7 @@ NOT_OURS = {
 
 @pytest.fixture
 def terminal(tmp_path, monkeypatch):
-    terminal = deployed_site(SiteWorld, tmp_path, monkeypatch)
+    terminal = deployed_site(tmp_path, monkeypatch)
     for path, identity in (COPIES | NOT_OURS).items():
         terminal.world.machines["n1"].paths[path] = PathState("file", text=identity.replace("\n", ""))
     return terminal

@@ -18,16 +18,16 @@ from etcdctl_remote.observed.state import ClusterState, Data, quorum
 from etcdctl_remote.plan.permit import refuse_closed_gates, risks
 from etcdctl_remote.plan.quorum_gate import Risk
 from tests.simulation.builders import deployed_world, desired_cluster
-from tests.simulation.cluster import ClusterWorld, Crash, run
+from tests.simulation.cluster import Crash, World, run
 from tests.simulation.rebuilds import new_operator
 from tests.unit.features.plan_steps import plan_restart, restart_order
 
 
-def start_counts(world: ClusterWorld) -> dict[str, int]:
+def start_counts(world: World) -> dict[str, int]:
     return {name: machine.starts for name, machine in world.machines.items()}
 
 
-def starts_since(world: ClusterWorld, before: dict[str, int]) -> dict[str, int]:
+def starts_since(world: World, before: dict[str, int]) -> dict[str, int]:
     return {name: count - before[name] for name, count in start_counts(world).items()}
 
 

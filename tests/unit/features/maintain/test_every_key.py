@@ -6,7 +6,6 @@ import pytest
 
 from etcdctl_remote.features.releases import first_backup
 from tests.simulation.two_folders import differences, readers, two_folders
-from tests.unit.features.converge.commits import World
 from tests.unit.features.team.edits import EDITS, KEYS, OF_ATTACHED, schema_keys
 from tests.unit.memory_folders import in_memory
 
@@ -15,7 +14,7 @@ from tests.unit.memory_folders import in_memory
 def deployed(tmp_path_factory):
     with pytest.MonkeyPatch.context() as patch, in_memory(tmp_path_factory.mktemp("site")) as folder:
         patch.setattr(first_backup, "_save", lambda *_, with_pki: ())
-        site = two_folders(World, folder, patch)
+        site = two_folders(folder, patch)
         site.add_hosts("n4")
         yield site, site.terminal.save()
 

@@ -45,8 +45,8 @@ def expiries(site):
     world = site.terminal.world
     names = ("server.crt", "peer.crt", "etcdctl.crt")
     pems = [machine.file(name).encode() for machine in world.machines.values() for name in names]
-    pems.append(world.clients["db1"].files("loaded")["client.crt"].data)
-    pems.append(world.clients["app1"].files("current")["client.crt"].data)
+    pems.append(world.site.clients["db1"].files("loaded")["client.crt"].data)
+    pems.append(world.site.clients["app1"].files("current")["client.crt"].data)
     return [x509.load_pem_x509_certificate(pem).not_valid_after_utc for pem in pems]
 
 
@@ -137,7 +137,7 @@ def test_without_yes_a_script_gets_its_backup_but_no_renewal(site):
 
 
 def test_a_dead_member_is_named_at_once_and_gets_its_certificates_when_it_is_back(site):
-    site.terminal.world.take_away("n3")
+    site.terminal.world.site.take_away("n3")
     answer = site.cron()
     assert answer.code == exit_codes.FAILED
     assert "n3" in answer.out
@@ -147,7 +147,7 @@ def test_a_dead_member_is_named_at_once_and_gets_its_certificates_when_it_is_bac
     assert "renewal-incomplete" in codes(site)
     assert sum(end - site.now < timedelta(days=100) for end in expiries(site)) == 3, "only those of n3"
 
-    site.terminal.world.bring_back("n3")
+    site.terminal.world.site.bring_back("n3")
     site.wait(hours=1)
     assert site.cron() == SILENCE
     assert min(expiries(site)) - site.now > timedelta(days=300)
@@ -156,7 +156,7 @@ def test_a_dead_member_is_named_at_once_and_gets_its_certificates_when_it_is_bac
 def test_if_no_host_answers_it_exits_1_and_the_metrics_say_so(site, tmp_path):
     assert site.cron() == SILENCE
     for name in ("n1", "n2", "n3"):
-        site.terminal.world.take_away(name)
+        site.terminal.world.site.take_away(name)
     assert codes(site, f"--metrics {tmp_path}/etcd.prom") == ["unreachable"]
     metrics = (tmp_path / "etcd.prom").read_text()
     assert 'etcdctl_remote_certs_unreachable_hosts{cluster="demo"} 3' in metrics

@@ -11,9 +11,10 @@ from etcdctl_remote.errors import Locked
 from etcdctl_remote.features.releases import first_backup
 from etcdctl_remote.tasks.runner import checked_session
 from tests.simulation.endings import INVENTORY, commands_in, node_line
+from tests.simulation.parts.releases import Releases
+from tests.simulation.parts.site import ClientHost
 from tests.simulation.passing_time import blank_calendar
-from tests.simulation.site import ClientHost
-from tests.unit.features.converge.commits import World, add, check_out, inventory_of, retire
+from tests.unit.features.converge.commits import add, check_out, inventory_of, retire
 
 pytestmark = pytest.mark.slow
 
@@ -21,12 +22,13 @@ pytestmark = pytest.mark.slow
 @pytest.fixture
 def site(tmp_path, monkeypatch):
     monkeypatch.setattr(first_backup, "_save", lambda *_, with_pki: ())
-    site = blank_calendar(World, tmp_path, monkeypatch)
+    site = blank_calendar(tmp_path, monkeypatch)
+    site.terminal.world.releases = Releases(site.terminal.world)
     nodes = "".join(map(node_line, site.terminal.world.machines))
     inventory = INVENTORY.format(version="3.6.14", auth="false").replace("prefix: /billing/, ", "")
     (site.terminal.folder / "inventory.yaml").write_text(inventory + nodes)
     site.terminal.must("deploy")
-    site.terminal.world.list_founders()
+    site.terminal.world.membership.list_founders()
     return site
 
 
@@ -45,7 +47,7 @@ def add_two(terminal):
 
 def add_absent(terminal):
     add(terminal, "n4")
-    terminal.world.take_away("n4")
+    terminal.world.site.take_away("n4")
 
 
 def replace_n3(terminal):
@@ -71,7 +73,7 @@ def turn_auth_on(terminal):
 
 
 def add_client(terminal):
-    terminal.world.clients["app2"] = ClientHost()
+    terminal.world.site.clients["app2"] = ClientHost()
     terminal.edit("clients:\n", "clients:\n  new: {hosts: [app2]}\n")
 
 
@@ -107,14 +109,14 @@ def test_an_old_inventory_gets_no_mail_and_no_advice_that_would_undo_the_change(
 
 def test_a_node_that_was_ejected_by_hand_is_a_fault(site):
     world = site.terminal.world
-    del world.roster[world.member_id_on["n3"]]
+    del world.membership.roster[world.membership.member_id_on["n3"]]
     world.stop("n3")
     assert "not-a-member" in mail(site)
 
 
 def hold_lock(site, task, since):
     holder = {"who": "ci@runner", "task": task, "since": since.isoformat(timespec="seconds"), "run": ""}
-    site.terminal.world.lock_holder = json.dumps(holder)
+    site.terminal.world.site.lock_holder = json.dumps(holder)
 
 
 def test_no_moment_of_a_running_deploy_is_a_finding(site):
@@ -150,7 +152,7 @@ def test_a_lock_hides_no_dead_host_and_no_fault_for_long(site):
     hold_lock(site, "restart", site.now - timedelta(hours=4))
     assert "unhealthy" in mail(site)
 
-    world.take_away("n2")
+    world.site.take_away("n2")
     hold_lock(site, "restart", site.now)
     assert mail(site) == ["unreachable"]
     hold_lock(site, "reboot", site.now)

@@ -1,9 +1,9 @@
 """The planner of add-node, in a world whose member list changes.
 
 The `world` holds the simulated hosts, and `run` executes a plan in it. A machine's `log` is its data: the list of written
-keys, or None if it has no data. `world.roster` is etcd's member list, by ID. `growing_cluster` has `start` members, and
-an inventory of `end` nodes, whose other hosts are blank. A plan without steps is false. A stage's `gate` is its safety
-check: it returns the reason to refuse, or None.
+keys, or None if it has no data. `world.membership.roster` is etcd's member list, by ID. `growing_cluster` has `start`
+members, and an inventory of `end` nodes, whose other hosts are blank. A plan without steps is false. A stage's `gate` is
+its safety check: it returns the reason to refuse, or None.
 """
 
 from dataclasses import replace
@@ -25,12 +25,13 @@ from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import RestartEtcd, StopEtcd
 from tests.simulation.builders import INVENTORY, desired_cluster
-from tests.simulation.cluster import Crash, run
-from tests.simulation.membership import MemberEntry, MembershipWorld, growing_cluster, membership_world
+from tests.simulation.cluster import Crash, World, run
+from tests.simulation.membership import growing_cluster, membership_world
+from tests.simulation.parts.membership import MemberEntry
 from tests.unit.features.members.replacement_plans import plan_replacement
 
 
-def add_missing_nodes(desired: DesiredState, world: MembershipWorld) -> None:
+def add_missing_nodes(desired: DesiredState, world: World) -> None:
     """Add all nodes that are not members yet, as one run of `add-node` does."""
     state = world.observe()
     refuse_unfit_hosts(desired, state, missing_nodes(desired, state))
@@ -43,12 +44,12 @@ def without_promotion(addition: Plan) -> Plan:
     return replace(addition, stages=stages)
 
 
-def assert_converged(desired: DesiredState, world: MembershipWorld) -> None:
+def assert_converged(desired: DesiredState, world: World) -> None:
     """Assert that all nodes are voters with all data, and that neither `add-node` nor `deploy` has anything to do."""
     state = world.observe()
     assert not plan(desired, state, missing_nodes(desired, state))
     assert not planner.plan(desired, state)
-    assert len(world.voters()) == len(desired.cluster.nodes) == len(world.roster)
+    assert len(world.membership.voters()) == len(desired.cluster.nodes) == len(world.membership.roster)
     assert all(machine.log == world.acknowledged for machine in world.machines.values())
 
 
@@ -60,7 +61,7 @@ def test_nodes_become_members_one_after_the_other(tmp_path: Path, start: int, en
     assert not any(isinstance(step, RestartEtcd | StopEtcd) for step in addition.steps)
     run(addition, world)
     assert_converged(desired, world)
-    assert world.most_learners == 1  # never two learners at once
+    assert world.membership.most_learners == 1  # never two learners at once
     assert {name: world.machines[name].starts for name in before} == before
 
 
@@ -97,7 +98,7 @@ def test_add_finishes_on_a_host_rebooted_before_it_became_a_member(tmp_path: Pat
 def test_a_voter_that_was_added_by_hand_is_started(tmp_path: Path) -> None:
     """Without `--learner` it is a voter at once, so no promotion is needed."""
     desired, world = growing_cluster(tmp_path, start=3, end=4)
-    world.roster[0x77] = MemberEntry(
+    world.membership.roster[0x77] = MemberEntry(
         0x77, "", desired.cluster.peer_url(desired.cluster.node("n4")), started=False
     )
     addition = plan(desired, world.observe(), ["n4"])
@@ -110,7 +111,7 @@ def test_an_added_member_that_lost_its_data_is_replaced(tmp_path: Path) -> None:
     desired, world = growing_cluster(tmp_path, start=3, end=4)
     addition = plan(desired, world.observe(), ["n4"])
     run(without_promotion(addition), world)
-    old_id = world.member_id_on["n4"]
+    old_id = world.membership.member_id_on["n4"]
     world.stop("n4")
     world.machines["n4"].log = None
     with pytest.raises(Refused) as caught:
@@ -118,8 +119,8 @@ def test_an_added_member_that_lost_its_data_is_replaced(tmp_path: Path) -> None:
     assert "`replace-node --name n4`" in caught.value.hosts["n4"]
     run(plan_replacement(desired, world.observe(), "n4", by=""), world)  # on the same host
     assert_converged(desired, world)
-    assert old_id not in world.roster
-    assert world.member_id_on["n4"] != old_id
+    assert old_id not in world.membership.roster
+    assert world.membership.member_id_on["n4"] != old_id
 
 
 def test_deploy_refuses_new_nodes_and_advises_add_node(tmp_path: Path) -> None:
@@ -136,7 +137,7 @@ def test_deploy_refuses_new_nodes_and_advises_add_node(tmp_path: Path) -> None:
 def test_host_with_existing_data_cannot_be_added(tmp_path: Path) -> None:
     desired, world = growing_cluster(tmp_path, start=3, end=4)
     add_missing_nodes(desired, world)
-    del world.roster[world.member_id_on["n4"]]
+    del world.membership.roster[world.membership.member_id_on["n4"]]
     world.stop("n4")
     with pytest.raises(Refused) as caught:
         refuse_unfit_hosts(desired, world.observe(), ["n4"])
@@ -146,7 +147,9 @@ def test_host_with_existing_data_cannot_be_added(tmp_path: Path) -> None:
 def test_the_address_of_another_member_is_refused(tmp_path: Path) -> None:
     """etcd would refuse a second member at that address, but only after the installation."""
     desired, world = growing_cluster(tmp_path, start=3, end=4)
-    world.roster[0x77] = MemberEntry(0x77, "old", desired.cluster.peer_url(desired.cluster.node("n4")))
+    world.membership.roster[0x77] = MemberEntry(
+        0x77, "old", desired.cluster.peer_url(desired.cluster.node("n4"))
+    )
     with pytest.raises(Refused, match=r"is the address of member 77 \(old\)"):
         refuse_unfit_nodes(desired, world.observe(), ["n4"])
 
@@ -157,16 +160,18 @@ def test_add_stops_if_data_appears_on_the_host_after_planning(tmp_path: Path) ->
     world.machines["n4"].log = ["somebody's"]
     with pytest.raises(Refused, match="its data directory must be empty"):
         run(addition, world)
-    assert len(world.roster) == 3
+    assert len(world.membership.roster) == 3
 
 
 def test_add_is_refused_while_another_learner_exists(tmp_path: Path) -> None:
     """etcd allows one learner at a time."""
     desired, world = growing_cluster(tmp_path, start=3, end=4)
-    world.roster[0x99] = MemberEntry(0x99, "", "https://10.9.9.9:2380", learner=True, started=False)
+    world.membership.roster[0x99] = MemberEntry(
+        0x99, "", "https://10.9.9.9:2380", learner=True, started=False
+    )
     with pytest.raises(Refused, match=r"99 is a learner, .*: run `remove-node --name 99` before you add n4"):
         add_missing_nodes(desired, world)
-    assert len(world.roster) == 4
+    assert len(world.membership.roster) == 4
 
 
 def test_unknown_names_change_nothing(tmp_path: Path) -> None:

@@ -22,10 +22,12 @@ from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.builders import desired_cluster
+from tests.simulation.cluster import World
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, SimulatedSession
 from tests.simulation.execution import FileDeletingHost
-from tests.simulation.membership import MemberEntry, MembershipWorld, membership_world
+from tests.simulation.membership import membership_world
+from tests.simulation.parts.membership import MemberEntry
 from tests.unit.features.members.inventories import HEAD, THREE_NODES
 
 # Inventories in which n2 cannot be edited: it defines an anchor that n3 uses, or its address is folded.
@@ -82,7 +84,7 @@ class DecliningOperator:
         raise AssertionError(cost)
 
 
-def open_session(desired: DesiredState, world: MembershipWorld, *lost: str) -> InventorySession:
+def open_session(desired: DesiredState, world: World, *lost: str) -> InventorySession:
     hosts: dict[str, Any] = {
         name: FileDeletingHost(name, world) for name in world.machines if name not in lost
     }
@@ -137,7 +139,7 @@ def test_a_member_that_is_gone_leaves_the_inventory(tmp_path: Path) -> None:
     world = membership_world(desired)
     assert remove_node(open_session(desired, world), unattended_consent([], confirm="demo"), "n2")
     assert desired.cluster.source.read_text() == THREE_NODES.replace("  n2: 10.0.0.2\n", "")
-    assert sorted(entry.name for entry in world.roster.values()) == ["n1", "n3"]
+    assert sorted(entry.name for entry in world.membership.roster.values()) == ["n1", "n3"]
 
 
 def test_removed_nodes_certificates_are_dropped_from_the_store(
@@ -180,7 +182,7 @@ def test_node_stays_in_the_inventory_while_a_member_has_its_name(tmp_path: Path)
     desired.cluster.source.write_text(THREE_NODES)
     world = membership_world(desired_cluster(tmp_path, size=2), extra=[desired])
     # n3's host is blank, but the member list has a member of that name at another address.
-    world.roster[0x77] = MemberEntry(0x77, "n3", "https://10.9.9.9:2380")
+    world.membership.roster[0x77] = MemberEntry(0x77, "n3", "https://10.9.9.9:2380")
     with pytest.raises(Failed, match=r"n3 stays in inventory\.yaml: .*member 77 at https://10\.9\.9\.9:2380"):
         remove_from_inventory(open_session(desired, world), world.observe(), desired.cluster.node("n3"))
     assert desired.cluster.source.read_text() == THREE_NODES

@@ -5,7 +5,7 @@ import pytest
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.features.releases import first_backup
 from tests.simulation.endings import advice_of_status, commands_in, deployed_site, node_line
-from tests.unit.features.converge.commits import World, add, check_out, inventory_of, retire
+from tests.unit.features.converge.commits import add, check_out, inventory_of, retire
 
 pytestmark = pytest.mark.slow
 
@@ -13,7 +13,7 @@ pytestmark = pytest.mark.slow
 @pytest.fixture
 def terminal(tmp_path, monkeypatch):
     monkeypatch.setattr(first_backup, "_save", lambda *_, with_pki: ())
-    return deployed_site(World, tmp_path, monkeypatch)
+    return deployed_site(tmp_path, monkeypatch, rolling=True)
 
 
 def advice(terminal):
@@ -54,7 +54,7 @@ def test_the_keys_are_named_until_the_host_is_clean_whatever_runs_meanwhile(term
     kill_join_and_revert(terminal, "after n4: add n4")
     if is_new_checkout:
         check_out(terminal, keep_store=True)
-    (member,) = (entry.id for entry in terminal.world.roster.values() if entry.learner)
+    (member,) = (entry.id for entry in terminal.world.membership.roster.values() if entry.learner)
     for command in (f"remove-node --name {member:x}", "deploy", "rotate-certs --force"):
         terminal.must(command)
         assert "token.key" in advice(terminal), command
@@ -65,13 +65,13 @@ def test_the_keys_are_named_until_the_host_is_clean_whatever_runs_meanwhile(term
 
 @pytest.mark.parametrize("is_marked", [False, True])
 def test_a_removed_host_with_an_old_etcd_is_no_change_of_version(terminal, is_marked):
-    terminal.world.take_away("n3")
+    terminal.world.site.take_away("n3")
     old_store = terminal.save().folder / "certs"
     add(terminal, "n4")
     retire(terminal, "n3")
     terminal.edit("3.6.14", "3.6.18")
     terminal.must("deploy")
-    terminal.world.bring_back("n3")
+    terminal.world.site.bring_back("n3")
     if is_marked:  # a folder whose store still has n3 visits its host
         (terminal.folder / "certs").rename(terminal.folder / "newer")
         old_store.rename(terminal.folder / "certs")

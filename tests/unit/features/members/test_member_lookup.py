@@ -1,8 +1,8 @@
 """Which member a task means if hosts, names and the member list disagree.
 
-The `world` is a simulated cluster. `world.roster` is etcd's member list, by ID. `world.member_id_on` has the ID of the
-member whose data each host has. A marker is the file on a host that names its member. `find` returns the member that a
-task's `--name` means.
+The `world` is a simulated cluster. `world.membership.roster` is etcd's member list, by ID. `world.membership.member_id_on`
+has the ID of the member whose data each host has. A marker is the file on a host that names its member. `find` returns the
+member that a task's `--name` means.
 """
 
 from dataclasses import replace
@@ -22,8 +22,9 @@ from etcdctl_remote.features.members.target import find
 from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.observed.member.matching import member_of
 from tests.simulation.builders import desired_cluster
-from tests.simulation.cluster import Machine, run
-from tests.simulation.membership import MemberEntry, MembershipWorld, membership_world
+from tests.simulation.cluster import Machine, World, run
+from tests.simulation.membership import membership_world
+from tests.simulation.parts.membership import MemberEntry
 from tests.unit.features.members.removal_plans import plan_removal
 from tests.unit.features.members.replacement_plans import plan_replacement
 
@@ -36,12 +37,12 @@ def with_node_fields(cluster: ClusterSpec, name: str, /, **changes: str | None) 
     return replace(cluster, nodes=nodes)
 
 
-def cluster_with_rebuilt_host(tmp_path: Path) -> tuple[DesiredState, MembershipWorld]:
+def cluster_with_rebuilt_host(tmp_path: Path) -> tuple[DesiredState, World]:
     """n5's host is lost. The inventory has a blank host with the same name and another address."""
     desired = desired_cluster(tmp_path, size=5)
     world = membership_world(desired)
     world.stop("n5")
-    del world.member_id_on["n5"]
+    del world.membership.member_id_on["n5"]
     world.machines["n5"] = Machine("n5", "https://10.0.0.77:2380")
     world.settle()
     cluster = with_node_fields(desired.cluster, "n5", address="10.0.0.77", host="10.0.0.77")
@@ -51,9 +52,9 @@ def cluster_with_rebuilt_host(tmp_path: Path) -> tuple[DesiredState, MembershipW
 def test_replacing_a_host_rebuilt_at_a_new_address_drops_the_old_member(tmp_path: Path) -> None:
     desired, world = cluster_with_rebuilt_host(tmp_path)
     run(plan_replacement(desired, world.observe(), "n5", by=""), world)  # without `--with`
-    assert sorted(entry.name for entry in world.roster.values()) == ["n1", "n2", "n3", "n4", "n5"]
-    assert world.entry("n5") is not None
-    assert {entry.peer for entry in world.voters()} >= {"https://10.0.0.77:2380"}
+    assert sorted(entry.name for entry in world.membership.roster.values()) == ["n1", "n2", "n3", "n4", "n5"]
+    assert world.membership.entry("n5") is not None
+    assert {entry.peer for entry in world.membership.voters()} >= {"https://10.0.0.77:2380"}
 
 
 def test_removing_a_host_rebuilt_at_a_new_address_drops_the_old_member(tmp_path: Path) -> None:
@@ -65,7 +66,7 @@ def test_removing_a_host_rebuilt_at_a_new_address_drops_the_old_member(tmp_path:
     assert "at https://10.0.0.5:2380 is still in the member list" in (reason or "")
 
     run(plan_removal(desired, state, "n5"), world)
-    assert len(world.roster) == 4
+    assert len(world.membership.roster) == 4
     state = world.observe()
     assert (
         membership.why_unconfirmed(state, partial(listed_as, desired.cluster, state, node), but="n5") is None
@@ -92,7 +93,7 @@ def test_unreachable_renamed_node_is_refused_as_ambiguous(tmp_path: Path) -> Non
     dead = replace(state, hosts=hosts, unreachable={"db3": "no route to host"})
     with pytest.raises(Refused, match="not certain which member db3 is; nothing was changed") as caught:
         find(cluster, dead, "db3")
-    assert f"{world.member_id_on['n3']:x} (n3)" in caught.value.hosts["db3"]
+    assert f"{world.membership.member_id_on['n3']:x} (n3)" in caught.value.hosts["db3"]
 
 
 def test_node_with_a_copy_of_another_members_disk_is_refused(tmp_path: Path) -> None:
@@ -130,7 +131,7 @@ def test_matching_member_id_with_another_name_and_address_is_refused(tmp_path: P
 def test_second_member_with_a_nodes_name_must_be_removed_by_id_first(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
-    world.roster[0x77] = MemberEntry(0x77, "n3", "https://10.9.9.9:2380")
+    world.membership.roster[0x77] = MemberEntry(0x77, "n3", "https://10.9.9.9:2380")
     with pytest.raises(Refused) as caught:
         plan_removal(desired, world.observe(), "n3")
     assert "member 77 at https://10.9.9.9:2380 is also named n3" in caught.value.hosts["n3"]

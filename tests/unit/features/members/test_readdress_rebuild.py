@@ -51,13 +51,13 @@ def test_readdress_killed_after_any_step_is_finished_by_a_rerun(
     if n3_is_blank:
         deployment.world.stop("n3")
         deployment.world.machines["n3"] = Machine("n3", deployment.world.machines["n3"].peer)
-    before = deepcopy(vars(deployment.world))
+    before = deepcopy(deployment.world)
     certs = tmp_path / "before"
     shutil.copytree(deployment.store.root, certs, symlinks=True)
 
     for kill_step in range(0, readdress(deployment, tmp_path, dry_run=True).changes, stride):
         # Return the hosts and the certificate store to their state before the readdress.
-        vars(deployment.world).update(deepcopy(before))
+        deployment.world = deepcopy(before)
         shutil.rmtree(deployment.store.root)
         shutil.copytree(certs, deployment.store.root, symlinks=True)
 
@@ -84,7 +84,7 @@ def test_readdress_is_refused_if_a_host_has_data_of_an_older_cluster(
     world = deployment.world
     world.machines["n3"].token = "before"  # the token of the older cluster
     world.machines["n3"].log = ["old"]
-    world.terms = {"before": 7}  # the raft term of that cluster
+    world.snapshots.terms = {"before": 7}  # the raft term of that cluster
     world.machines["n1"].log = world.machines["n2"].log = ["first", "second"]
     with pytest.raises(Refused, match="data of different clusters or histories") as caught:
         readdress(deployment, tmp_path)

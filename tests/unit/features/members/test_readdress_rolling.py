@@ -3,8 +3,8 @@
 `plan` is the planner of `deploy`, which `readdress` shares. It moves only the nodes in `desired.moving`; for `deploy`
 that set is empty. `follow_inventory` is the whole `readdress`, for one node or, with an empty name, for all.
 
-The `world` is a simulated cluster, and `run` executes a plan in it. `world.roster` is etcd's member list by ID, and
-`world.member_id_on` has the ID of each host's member. A plan without steps is false.
+The `world` is a simulated cluster, and `run` executes a plan in it. `world.membership.roster` is etcd's member list by ID,
+and `world.membership.member_id_on` has the ID of each host's member. A plan without steps is false.
 """
 
 import itertools
@@ -31,18 +31,18 @@ from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.builders import desired_cluster
-from tests.simulation.cluster import Crash, Machine, run
+from tests.simulation.cluster import Crash, Machine, World, run
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import SimulatedSession
 from tests.simulation.execution import NamedHost
 from tests.simulation.kills import killed_runs
-from tests.simulation.membership import MembershipWorld, lose_data, membership_world
+from tests.simulation.membership import lose_data, membership_world
 from tests.unit.features.members.inventories import THREE_NODES
 from tests.unit.features.members.replacement_plans import plan_replacement
 from tests.unit.features.plan_steps import moves_and_restarts
 
 
-def before_move(tmp_path: Path, size: int = 3, **addresses: str) -> tuple[DesiredState, MembershipWorld]:
+def before_move(tmp_path: Path, size: int = 3, **addresses: str) -> tuple[DesiredState, World]:
     """Return the desired state with these new addresses, and a cluster that serves on the old ones."""
     desired = desired_cluster(tmp_path, size)
     world = membership_world(desired)
@@ -63,7 +63,7 @@ def copy_store_beside_inventory(folder: Path, desired: DesiredState) -> None:
     shutil.copytree(folder / "kept", Store.beside(desired.cluster).root, symlinks=True)
 
 
-def open_session(desired: DesiredState, world: MembershipWorld) -> SimulatedSession:
+def open_session(desired: DesiredState, world: World) -> SimulatedSession:
     fleet = Fleet({name: NamedHost(name) for name in world.machines})  # type: ignore[misc]
     return SimulatedSession(
         desired.cluster, fleet, None, UserInterface(), access=StoreAccess(proven_by_host=True), world=world
@@ -86,7 +86,7 @@ def test_each_moving_member_is_updated_in_the_list_and_then_restarted(
     ]
     run(move, world)
     assert not plan(desired, world.observe())
-    urls = {entry.name: entry.peer for entry in world.roster.values()}
+    urls = {entry.name: entry.peer for entry in world.membership.roster.values()}
     assert urls == {node.name: desired.cluster.peer_url(node) for node in desired.cluster.nodes}
     assert (world.fewest_serving or 0) >= 2  # the fewest members that served at any time
 
@@ -100,7 +100,9 @@ def test_blank_host_must_be_replaced_before_members_move(tmp_path: Path, moving:
         with pytest.raises(Refused) as caught:
             plan(variant, world.observe())
         reason = caught.value.hosts["n3"]
-        assert reason.startswith(f"was member {world.member_id_on['n3']:x}, but /var/lib/etcd does not exist")
+        assert reason.startswith(
+            f"was member {world.membership.member_id_on['n3']:x}, but /var/lib/etcd does not exist"
+        )
         assert reason.split("`")[1] == "replace-node --name n3"  # the first command that it names
     run(plan_replacement(desired, world.observe(), "n3", by=""), world)  # on the same host
     run(plan(desired, world.observe()), world)
@@ -115,7 +117,7 @@ def test_member_moves_from_an_ip_address_to_a_dns_name_and_back(tmp_path: Path) 
     for desired, url in ((with_dns_name, "https://n3.example.net:2380"), (plain, "https://10.0.0.3:2380")):
         run(plan(desired, world.observe()), world)
         assert not plan(desired, world.observe())
-        assert world.roster[world.member_id_on["n3"]].peer == url
+        assert world.membership.roster[world.membership.member_id_on["n3"]].peer == url
 
 
 @pytest.mark.slow
@@ -135,7 +137,7 @@ def test_two_members_can_swap_addresses(tmp_path: Path) -> None:
     world.stop("n2")
     run(plan(desired, world.observe()), world)
     assert not plan(desired, world.observe())
-    urls = {entry.name: entry.peer for entry in world.roster.values()}
+    urls = {entry.name: entry.peer for entry in world.membership.roster.values()}
     assert (urls["n1"], urls["n2"]) == ("https://10.0.0.2:2380", "https://10.0.0.1:2380")
     assert world.machines["n1"].log == world.acknowledged
 
@@ -232,7 +234,7 @@ def test_certificates_name_the_old_address_until_all_is_done(
     move = follow_inventory(session, unattended_consent(shown), tmp_path, name="")
 
     assert [move.title] == [plan.title for plan in shown] == ["move n2 to 10.1.0.2"]
-    assert world.roster[world.member_id_on["n2"]].peer == "https://10.1.0.2:2380"
+    assert world.membership.roster[world.membership.member_id_on["n2"]].peer == "https://10.1.0.2:2380"
     generation = session.certs.load()
     assert generation
     names = generation.leaf("n2", Kind.PEER).names
@@ -279,7 +281,7 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
         world.steps_until_kill = None
         again = replace(session, cluster=reader.load(source))
         follow_inventory(again, unattended_consent([]), tmp_path, name="")
-        assert world.roster[world.member_id_on["n2"]].peer == "https://10.1.0.2:2380"
+        assert world.membership.roster[world.membership.member_id_on["n2"]].peer == "https://10.1.0.2:2380"
         assert not plan(DesiredState(again.cluster, again.certs.prepare(), {}), world.observe()), kill_step
 
 
@@ -308,7 +310,7 @@ def test_the_inventory_stays_until_the_certificates_are_signed(
     assert session.cluster.source.read_text() == THREE_NODES
 
 
-def deployed_on_disk(folder: Path) -> tuple[SimulatedSession, MembershipWorld]:
+def deployed_on_disk(folder: Path) -> tuple[SimulatedSession, World]:
     """Three members, with their inventory and their certificates on disk."""
     desired = desired_cluster(folder)
     desired.cluster.source.write_text(THREE_NODES)

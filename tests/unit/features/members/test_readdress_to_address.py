@@ -9,7 +9,8 @@ from etcdctl_remote.features.members import arguments
 from etcdctl_remote.features.members.readdress_rolling import refuse_taken
 from etcdctl_remote.features.members.readdress_to_address import refuse_non_voter, with_address
 from tests.simulation.builders import desired_cluster
-from tests.simulation.membership import MemberEntry, membership_world
+from tests.simulation.membership import membership_world
+from tests.simulation.parts.membership import MemberEntry
 
 NEW = "10.0.0.77"
 
@@ -24,15 +25,15 @@ def test_readdress_refuses_learners_non_members_and_taken_addresses(tmp_path: Pa
     refuse_taken(moved, world.observe(), ["n2"])
 
     # `roster` is etcd's member list, by ID.
-    world.roster[0x77] = MemberEntry(0x77, "old", f"https://{NEW}:2380")
+    world.membership.roster[0x77] = MemberEntry(0x77, "old", f"https://{NEW}:2380")
     with pytest.raises(Refused, match=f"https://{NEW}:2380 is the address of member 77; nothing was changed"):
         refuse_taken(moved, world.observe(), ["n2"])
 
-    world.roster[world.member_id_on["n2"]].learner = True
+    world.membership.roster[world.membership.member_id_on["n2"]].learner = True
     with pytest.raises(UsageError, match="n2 is a learner; nothing was changed"):
         refuse_non_voter(moved, world.observe(), "n2")
 
-    del world.roster[0x77], world.roster[world.member_id_on["n2"]]
+    del world.membership.roster[0x77], world.membership.roster[world.membership.member_id_on["n2"]]
     with pytest.raises(UsageError, match="n2 is not a member; nothing was changed"):
         refuse_non_voter(moved, world.observe(), "n2")
 

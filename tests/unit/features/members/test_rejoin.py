@@ -3,8 +3,8 @@
 Such a cluster is attached: we do not own its units. The task removes n1's member, and lets a new one join on the same
 host. If n1 starts without data, it founds a cluster of one and "serves alone".
 
-`world.roster` is etcd's member list by ID, and `world.member_id_on` has the ID of each host's member. A machine's `log`
-is its data: the list of written keys, or None if it has no data.
+`world.membership.roster` is etcd's member list by ID, and `world.membership.member_id_on` has the ID of each host's
+member. A machine's `log` is its data: the list of written keys, or None if it has no data.
 """
 
 from copy import deepcopy
@@ -33,8 +33,7 @@ from tests.simulation.cluster import Crash
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import HashingHost
 from tests.simulation.fake_hosts import command_result
-from tests.simulation.membership import lose_data, membership_world
-from tests.simulation.rejoining import RejoinWorld
+from tests.simulation.membership import lose_data, rejoining_world
 from tests.unit.features.members.inventories import THREE_NODES
 from tests.unit.features.members.replacement_plans import run_and_end_note
 
@@ -67,7 +66,7 @@ def desired(tmp_path, monkeypatch):
 
 @pytest.fixture
 def world(desired):
-    return RejoinWorld(**vars(membership_world(desired)))
+    return rejoining_world(desired)
 
 
 def rejoin(desired, world, by="n1", allow=""):
@@ -94,7 +93,7 @@ def start_n1_empty(world):
 
 def remove_n1(world):
     world.stop("n1")
-    del world.roster[world.member_id_on["n1"]]
+    del world.membership.roster[world.membership.member_id_on["n1"]]
 
 
 @pytest.mark.slow
@@ -114,7 +113,7 @@ def test_a_run_that_is_killed_at_any_step_is_finished_by_the_next(desired, world
             killed.stop("n1")
             killed.start("n1")
         killed.write("meanwhile")
-        if killed.roster != world.roster:  # the killed run has changed the member list
+        if killed.membership.roster != world.membership.roster:  # the killed run has changed the member list
             advice = pending_change.advice(desired.cluster, killed.observe())
             assert "`replace-node --name n1` has not finished" in advice["n1"].problem
         rejoin(desired, killed, allow="serves-alone")
@@ -125,15 +124,15 @@ def assert_rejoined(before, after):
     """Assert that n1 has a new member in the world `after`, and that its host is otherwise as in `before`."""
     old = before.machines["n1"]
     new = after.machines["n1"]
-    assert after.serving_voters() == len(after.roster) == 3
-    assert before.member_id_on["n1"] not in after.roster
+    assert after.membership.serving_voters() == len(after.membership.roster) == 3
+    assert before.membership.member_id_on["n1"] not in after.membership.roster
     assert new.paths.keys() - {Layout.OWN} == old.paths.keys()  # only our own folder may be new
     assert new.unit == old.unit
     assert old.log is None or new.aside[0][: len(old.log)] == old.log  # the old data was moved aside
-    assert not after.outages  # no step has cost the quorum
-    assert not after.tools  # the uploaded programs are gone
+    assert not after.membership.outages  # no step has cost the quorum
+    assert not after.attached.tools  # the uploaded programs are gone
     # No Kubernetes API server is left stopped, or still runs with what it read from the cluster of one.
-    assert not after.stopped_api_servers | after.stale_api_servers
+    assert not after.attached.stopped_api_servers | after.rejoining.stale_api_servers
 
 
 def test_the_writes_of_a_member_that_serves_alone_are_a_danger(desired, world):
@@ -169,19 +168,19 @@ def test_no_member_is_removed_whose_settings_have_another_peer_url(desired, worl
     )
     with pytest.raises(Refused, match="set initial-advertise-peer-urls"):
         rejoin(desired, world)
-    assert len(world.roster) == 3
+    assert len(world.membership.roster) == 3
 
 
 def test_no_member_is_removed_without_room_for_the_new_data(desired, world, monkeypatch):
-    observe_host = world._host
+    observe_host = world.observe_host
     monkeypatch.setattr(
         world,
-        "_host",
+        "observe_host",
         lambda *args: replace(observe_host(*args), disk=Disk("/", size=1 << 30, free=200 << 20)),
     )
     with pytest.raises(Refused, match=r"/ has 200 MiB free.*: free up [\d.]+ MiB there"):
         rejoin(desired, world)
-    assert len(world.roster) == 3
+    assert len(world.membership.roster) == 3
 
 
 def give_wal_dir(monkeypatch):
@@ -200,7 +199,7 @@ def refusal(desired, world):
     before = deepcopy(world)
     with pytest.raises(Refused) as refused:
         rejoin(desired, world)
-    assert (world.roster, world.machines) == (before.roster, before.machines)
+    assert (world.membership.roster, world.machines) == (before.membership.roster, before.machines)
     return refused.value
 
 
@@ -209,7 +208,7 @@ def test_a_member_with_a_wal_dir_gets_commands(desired, world, monkeypatch, faul
     give_wal_dir(monkeypatch)
     fault(world)
     hint = refusal(desired, world).hint
-    assert (f"member remove {world.member_id_on['n1']:x}`" in hint) == (fault is not remove_n1)
+    assert (f"member remove {world.membership.member_id_on['n1']:x}`" in hint) == (fault is not remove_n1)
     assert "first install etcd and etcdctl 3.6" in hint
     assert "\non n1: `sudo systemctl stop theirs.service`\n" in hint
 
@@ -235,7 +234,7 @@ def test_no_commands_are_printed_that_would_give_up_newer_data(desired, world, m
     (cluster_id,) = state.cluster_ids
     # An earlier task has noted in the journal that n1 has newer data than the others.
     record = NewerMember(
-        "n1", cluster_id, world.member_id_on["n1"], log_id="", revision=9, at=datetime.now(UTC)
+        "n1", cluster_id, world.membership.member_id_on["n1"], log_id="", revision=9, at=datetime.now(UTC)
     )
     Journal(journal_path(desired.cluster.source))(record)
     assert refusal(desired, world).code == "newer-data"
@@ -244,7 +243,7 @@ def test_no_commands_are_printed_that_would_give_up_newer_data(desired, world, m
 def test_a_learner_with_a_wal_dir_and_its_data_is_started_and_promoted(desired, world, monkeypatch):
     give_wal_dir(monkeypatch)
     world.stop("n1")
-    world.roster[world.member_id_on["n1"]].learner = True
+    world.membership.roster[world.membership.member_id_on["n1"]].learner = True
     rejoin(desired, world)
-    assert not world.roster[world.member_id_on["n1"]].learner
-    assert world.serving_voters() == 3
+    assert not world.membership.roster[world.membership.member_id_on["n1"]].learner
+    assert world.membership.serving_voters() == 3

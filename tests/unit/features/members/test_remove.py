@@ -1,8 +1,8 @@
 """The planners of remove-node, promote and move-leader, and the rows of `members`.
 
-The `world` is a simulated cluster, and `run` executes a plan in it. `world.roster` is etcd's member list by ID, and
-`world.member_id_on` has the ID of each host's member. A machine's `log` is its data: the list of written keys, or None if
-it has no data. A plan without steps is false.
+The `world` is a simulated cluster, and `run` executes a plan in it. `world.membership.roster` is etcd's member list by ID,
+and `world.membership.member_id_on` has the ID of each host's member. A machine's `log` is its data: the list of written
+keys, or None if it has no data. A plan without steps is false.
 
 A stage's `gate` is checked before the stage, and its `until` is awaited afterwards. Each returns None if it is satisfied,
 and otherwise the reason. `Risk.THIN` means that no spare member is left.
@@ -28,19 +28,20 @@ from etcdctl_remote.plan.quorum_gate import Risk
 from etcdctl_remote.plan.step import Transient
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from tests.simulation.builders import desired_cluster
-from tests.simulation.cluster import Crash, run
-from tests.simulation.membership import MemberEntry, MembershipWorld, membership_world
+from tests.simulation.cluster import Crash, World, run
+from tests.simulation.membership import membership_world
+from tests.simulation.parts.membership import MemberEntry
 from tests.unit.features.members.removal_plans import AT, plan_removal, without_node
 
 ANY_NODE = ""
 """No node is named, so `move-leader` or `promote` chooses."""
 
 
-def assert_removed(desired: DesiredState, world: MembershipWorld, name: str) -> None:
+def assert_removed(desired: DesiredState, world: World, name: str) -> None:
     """Assert that the member is gone from the list, its host and the units, its data is kept, and the others converged."""
     left = replace(desired, cluster=without_node(desired.cluster, name))
     machine = world.machines[name]
-    assert sorted(entry.peer for entry in world.roster.values()) == sorted(
+    assert sorted(entry.peer for entry in world.membership.roster.values()) == sorted(
         map(left.cluster.peer_url, left.cluster.nodes)
     )
     assert not machine.running
@@ -50,7 +51,7 @@ def assert_removed(desired: DesiredState, world: MembershipWorld, name: str) -> 
     state = world.observe()
     hosts = {node: host for node, host in state.hosts.items() if node != name}
     assert not planner.plan(left, replace(state, hosts=hosts))
-    assert world.removed_leading == []  # no member was removed while it was the leader
+    assert world.membership.removed_leading == []  # no member was removed while it was the leader
     world.write("after")
 
 
@@ -111,7 +112,7 @@ def test_unreachable_member_is_removed_without_touching_its_host(tmp_path: Path)
     assert any("n3 is unreachable" in note for note in plan.note_texts)
     assert not any("n3 is the leader" in note for note in plan.note_texts)
     run(plan, world)
-    assert len(world.roster) == 2
+    assert len(world.membership.roster) == 2
     assert world.machines["n3"].log == world.acknowledged
 
 
@@ -157,27 +158,27 @@ def test_a_removal_that_costs_the_quorum_is_refused(tmp_path: Path) -> None:
     plan = plan_removal(desired, world.observe(), "n2")
     with pytest.raises(Refused, match="without n2, only 1 of 2 voters would be available"):
         run(plan, world)
-    assert len(world.roster) == 3
+    assert len(world.membership.roster) == 3
 
 
 @pytest.mark.parametrize("name", ["old", "77"])
 def test_member_missing_from_the_inventory_is_removed_by_name_or_id(tmp_path: Path, name: str) -> None:
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
-    world.roster[0x77] = MemberEntry(0x77, "old", "https://10.9.9.9:2380")
+    world.membership.roster[0x77] = MemberEntry(0x77, "old", "https://10.9.9.9:2380")
     run(plan_removal(desired, world.observe(), name), world)
-    assert 0x77 not in world.roster
-    assert len(world.roster) == 3
+    assert 0x77 not in world.membership.roster
+    assert len(world.membership.roster) == 3
 
 
 def test_ambiguous_or_unknown_member_names_are_refused(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
     for id in (0x77, 0x78):
-        world.roster[id] = MemberEntry(id, "old", f"https://10.9.9.{id}:2380")
+        world.membership.roster[id] = MemberEntry(id, "old", f"https://10.9.9.{id}:2380")
     with pytest.raises(UsageError, match="2 members are named old"):
         plan_removal(desired, world.observe(), "old")
-    n2_id = world.member_id_on["n2"]
+    n2_id = world.membership.member_id_on["n2"]
     with pytest.raises(UsageError, match="is the node n2"):
         plan_removal(desired, world.observe(), f"{n2_id:x}")
     with pytest.raises(UsageError, match="no node or member is named n9; nothing was changed"):
@@ -275,11 +276,11 @@ def test_only_learners_are_promoted(tmp_path: Path) -> None:
     assert "n2 is already a voter" in promote.plan(desired.cluster, world.observe(), "n2").note_texts
     assert "there is no learner" in promote.plan(desired.cluster, world.observe(), ANY_NODE).note_texts
 
-    world.roster[world.member_id_on["n3"]].learner = True
+    world.membership.roster[world.membership.member_id_on["n3"]].learner = True
     run(promote.plan(desired.cluster, world.observe(), ANY_NODE), world)
-    assert not world.roster[world.member_id_on["n3"]].learner
+    assert not world.membership.roster[world.membership.member_id_on["n3"]].learner
 
-    del world.roster[world.member_id_on["n3"]]
+    del world.membership.roster[world.membership.member_id_on["n3"]]
     world.stop("n3")
     with pytest.raises(UsageError, match="n3 is not a member"):
         promote.plan(desired.cluster, world.observe(), "n3")
@@ -288,7 +289,7 @@ def test_only_learners_are_promoted(tmp_path: Path) -> None:
 def test_promote_skips_an_unreachable_host_and_updates_it_later(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
-    world.roster[world.member_id_on["n3"]].learner = True
+    world.membership.roster[world.membership.member_id_on["n3"]].learner = True
     state = world.observe()
     away = replace(
         state, hosts={name: state.hosts[name] for name in ("n1", "n3")}, unreachable={"n2": "timed out"}
@@ -317,9 +318,13 @@ def test_every_member_is_listed_with_its_role_and_a_fix(tmp_path: Path) -> None:
     world.leader = "n1"
     # n2 is a learner, n3 has lost its data, n4 is at another address, and n5 has not joined. Member 77 is a "ghost": the
     # inventory lacks it.
-    world.roster[world.member_id_on["n2"]].learner = True
-    world.roster[world.member_id_on["n4"]].peer = world.machines["n4"].peer = "https://10.0.0.44:2380"
-    world.roster[0x77] = MemberEntry(0x77, "", "https://10.9.9.9:2380", learner=True, started=False)
+    world.membership.roster[world.membership.member_id_on["n2"]].learner = True
+    world.membership.roster[world.membership.member_id_on["n4"]].peer = world.machines["n4"].peer = (
+        "https://10.0.0.44:2380"
+    )
+    world.membership.roster[0x77] = MemberEntry(
+        0x77, "", "https://10.9.9.9:2380", learner=True, started=False
+    )
     world.stop("n3")
     world.machines["n3"].log = None
     rows = {row.node or f"{row.id:x}": row for row in _rows(desired.cluster, world.observe())}

@@ -1,10 +1,10 @@
 """The planner of replace-node, in a world whose member list changes.
 
-The `world` is a simulated cluster, and `run` executes a plan in it. `world.roster` is etcd's member list by ID, and
-`world.member_id_on` has the ID of each host's member. A machine's `log` is its data: the list of written keys, or None if
-it has no data. A plan without steps is false. `by` is the node of the new member; empty means the same host. While a
-replacement is under way, a note on the host of the new member records it, so that a second run continues instead of
-beginning again.
+The `world` is a simulated cluster, and `run` executes a plan in it. `world.membership.roster` is etcd's member list by ID,
+and `world.membership.member_id_on` has the ID of each host's member. A machine's `log` is its data: the list of written
+keys, or None if it has no data. A plan without steps is false. `by` is the node of the new member; empty means the same
+host. While a replacement is under way, a note on the host of the new member records it, so that a second run continues
+instead of beginning again.
 """
 
 import itertools
@@ -25,19 +25,19 @@ from etcdctl_remote.plan.steps.install import InstallRelease
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from etcdctl_remote.plan.steps.membership import JoinAsLearner, PromoteMember, RemoveMember
 from tests.simulation.builders import desired_cluster
-from tests.simulation.cluster import ClusterWorld, Crash, run
-from tests.simulation.membership import MembershipWorld, lose_data, membership_world
+from tests.simulation.cluster import Crash, World, run
+from tests.simulation.membership import lose_data, membership_world
 from tests.unit.features.members.removal_plans import without_node
 from tests.unit.features.members.replacement_plans import plan_replacement
 
 
-def delete_notes(world: ClusterWorld) -> None:
+def delete_notes(world: World) -> None:
     """Delete the notes of the pending change, as a successful run does."""
     for machine in world.machines.values():
         machine.paths.pop(Layout.PENDING_CHANGE, None)
 
 
-def assert_converged(desired: DesiredState, world: MembershipWorld, gone: str = "") -> None:
+def assert_converged(desired: DesiredState, world: World, gone: str = "") -> None:
     """Assert that all expected members are voters with all data, and that a deploy has nothing to do.
 
     `gone` is a node that has left the cluster.
@@ -46,9 +46,9 @@ def assert_converged(desired: DesiredState, world: MembershipWorld, gone: str = 
     state = world.observe()
     hosts = {name: host for name, host in state.hosts.items() if name != gone}
     assert not planner.plan(left, replace(state, hosts=hosts))
-    assert len(world.voters()) == len(left.cluster.nodes) == len(world.roster)
+    assert len(world.membership.voters()) == len(left.cluster.nodes) == len(world.membership.roster)
     assert all(world.machines[node.name].log == world.acknowledged for node in left.cluster.nodes)
-    assert world.removed_leading == []  # no member was removed while it was the leader
+    assert world.membership.removed_leading == []  # no member was removed while it was the leader
 
 
 # The member to replace, the node that replaces it (empty: the same host), and the node that has lost its data.
@@ -62,7 +62,7 @@ CASES = [
 ]
 
 
-def before_replacement(tmp_path: Path, by: str, lost: str) -> tuple[DesiredState, MembershipWorld]:
+def before_replacement(tmp_path: Path, by: str, lost: str) -> tuple[DesiredState, World]:
     """Return a cluster of n1 to n3, with a blank n4 if `by` is given. See `CASES` for the arguments."""
     desired = desired_cluster(tmp_path, size=4) if by else desired_cluster(tmp_path)
     world = membership_world(desired_cluster(tmp_path), extra=[desired])
@@ -77,11 +77,11 @@ def test_member_is_replaced_by_a_new_member_with_a_new_id(
     tmp_path: Path, name: str, by: str, lost: str
 ) -> None:
     desired, world = before_replacement(tmp_path, by, lost)
-    old_id = world.member_id_on[name]
+    old_id = world.membership.member_id_on[name]
     starts = {node: machine.starts for node, machine in world.machines.items()}
     run(plan_replacement(desired, world.observe(), name, by), world)
     assert_converged(desired, world, gone=name if by else "")
-    assert old_id not in world.roster
+    assert old_id not in world.membership.roster
     assert all(
         world.machines[node].starts == count for node, count in starts.items() if node not in (name, by)
     )
@@ -121,7 +121,7 @@ def test_replace_is_refused_before_removal_if_another_learner_exists(tmp_path: P
         "would not add n3 once the old member n3 is removed: n4 is a learner, and etcd has only one at a time: "
         "run `add-node --name n4` (or `remove-node --name n4`)" in caught.value.message
     )
-    assert len(world.roster) == 4
+    assert len(world.membership.roster) == 4
 
     # Once n4 is a voter, the replacement works.
     run(plan_addition(desired, world.observe(), ["n4"]), world)
@@ -162,9 +162,9 @@ def test_rerun_keeps_the_new_member_while_the_pending_note_exists(tmp_path: Path
 
     # A new member that has lost its data is replaced, despite the note.
     lose_data(world, "n2")
-    new_id = world.member_id_on["n2"]
+    new_id = world.membership.member_id_on["n2"]
     run(plan_replacement(desired, world.observe(), "n2", by=""), world)
-    assert new_id not in world.roster
+    assert new_id not in world.membership.roster
     assert not plan_replacement(desired, world.observe(), "n2", by="")
 
     # Without the note, the same command begins another replacement.
@@ -178,8 +178,8 @@ def test_learner_without_data_is_replaced_despite_a_kill_at_any_step(tmp_path: P
         desired, world = before_replacement(tmp_path, by="", lost="n2")
         first = plan_replacement(desired, world.observe(), "n2", by="")
         run(replace(first, stages=first.stages[:-1]), world)  # all but the promotion
-        learner = world.member_id_on["n2"]
-        assert world.roster[learner].learner
+        learner = world.membership.member_id_on["n2"]
+        assert world.membership.roster[learner].learner
         lose_data(world, "n2")
         world.steps_until_kill = kill_step
         with suppress(Crash):
@@ -188,7 +188,7 @@ def test_learner_without_data_is_replaced_despite_a_kill_at_any_step(tmp_path: P
         world.steps_until_kill = None
         run(plan_replacement(desired, world.observe(), "n2", by=""), world)
         assert_converged(desired, world)
-        assert learner not in world.roster
+        assert learner not in world.membership.roster
     assert kill_step > 5  # the loop has not ended before it tested some kills
 
 
@@ -236,7 +236,7 @@ def test_voter_is_accepted_as_replacement_only_with_a_matching_note(
     desired = desired_cluster(tmp_path, size=5)
     world = membership_world(desired)
     world.write_files(
-        host, [FileSpec(Layout.PENDING_CHANGE, f"{text}\n".format(**world.member_id_on).encode())]
+        host, [FileSpec(Layout.PENDING_CHANGE, f"{text}\n".format(**world.membership.member_id_on).encode())]
     )
     if resumed:
         run(plan_replacement(desired, world.observe(), "n5", by="n4"), world)

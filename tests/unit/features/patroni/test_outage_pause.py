@@ -1,9 +1,9 @@
 """Which plans get a pause of Patroni.
 
 A paused Patroni keeps its primary while etcd is down. So it is paused before a planned outage that the task itself ends.
-An installation is "ours" if we deployed the cluster, or "attached" if somebody else's units run it. `WORLDS` has both.
-The `operator` runs whole tasks on a simulated cluster; its default backup has the key `first`, and the backup `other` has
-the key `other`.
+An installation is "ours" if we deployed the cluster, or "attached" if somebody else's units run it. `INSTALLATIONS` has
+both. The `operator` runs whole tasks on a simulated cluster; its default backup has the key `first`, and the backup
+`other` has the key `other`.
 """
 
 import pytest
@@ -12,10 +12,10 @@ from etcdctl_remote.features.deploy.start_stop import plan_stop
 from etcdctl_remote.features.patroni import part
 from etcdctl_remote.features.patroni.outage_pause import begins_outage, has_temporary_outage
 from etcdctl_remote.plan.step import Plan
-from tests.simulation.rebuilds import WORLDS, new_operator
+from tests.simulation.rebuilds import INSTALLATIONS, new_operator
 
 
-@pytest.mark.parametrize("installation", WORLDS)
+@pytest.mark.parametrize("installation", INSTALLATIONS)
 def test_a_restore_and_its_undo_pause_just_before_the_members_stop(installation, tmp_path, monkeypatch):
     operator = new_operator(installation, tmp_path, monkeypatch)
     for plan in (operator.restore(), operator.undo()):
@@ -23,7 +23,7 @@ def test_a_restore_and_its_undo_pause_just_before_the_members_stop(installation,
         assert [stage.title for stage in plan.stages if begins_outage(stage)] == ["Stop all members"]
 
 
-@pytest.mark.parametrize("installation", WORLDS)
+@pytest.mark.parametrize("installation", INSTALLATIONS)
 @pytest.mark.parametrize(("size", "pauses"), [(1, True), (2, True), (3, False)])
 def test_a_restart_pauses_only_if_it_costs_the_quorum(installation, size, pauses, tmp_path, monkeypatch):
     assert has_temporary_outage(new_operator(installation, tmp_path, monkeypatch, size).restart()) is pauses
@@ -37,7 +37,7 @@ def test_a_stop_sets_no_pause(tmp_path, monkeypatch):
     assert not has_temporary_outage(plan)
 
 
-@pytest.mark.parametrize("installation", WORLDS)
+@pytest.mark.parametrize("installation", INSTALLATIONS)
 def test_the_rerun_of_a_restore_that_left_patroni_paused_keeps_newer_writes(
     installation, tmp_path, monkeypatch
 ):

@@ -3,8 +3,6 @@
 The simulated etcd has no keys of Patroni, so the pause and its end are only recorded.
 """
 
-from dataclasses import dataclass
-
 import pytest
 
 from etcdctl_remote.features.patroni import part
@@ -12,17 +10,9 @@ from etcdctl_remote.features.patroni.outage_pause import PlannedOutage
 from etcdctl_remote.plan.quorum_gate import Act
 from etcdctl_remote.plan.step import Plan
 from tests.simulation.endings import deployed_site
-from tests.simulation.membership import MembershipWorld
-from tests.simulation.releases import ReleaseWorld
-from tests.simulation.site import SiteWorld
 from tests.simulation.terminal import Terminal
 
 pytestmark = pytest.mark.slow
-
-
-@dataclass
-class World(SiteWorld, ReleaseWorld, MembershipWorld):
-    """A simulated cluster with clients, whose releases and member list can change."""
 
 
 def events_of(terminal, line, monkeypatch):
@@ -56,12 +46,12 @@ def events_of(terminal, line, monkeypatch):
     ["restart", "restart --node n2", "upgrade --to 3.5.37", "rotate-certs --ca", "remove-node --name n4"],
 )
 def test_the_pause_surrounds_all_stops(line, tmp_path, monkeypatch):
-    terminal = deployed_site(World, tmp_path, monkeypatch, size=4, version="3.4.23", with_auth=False)
+    terminal = deployed_site(tmp_path, monkeypatch, size=4, version="3.4.23", with_auth=False, rolling=True)
     assert events_of(terminal, line, monkeypatch) == ["pause", "stops", "resume"]
 
 
 def test_a_deploy_pauses_only_if_it_restarts(tmp_path, monkeypatch):
-    terminal = deployed_site(World, tmp_path, monkeypatch, version="3.4.23", with_auth=False)
+    terminal = deployed_site(tmp_path, monkeypatch, version="3.4.23", with_auth=False, rolling=True)
     assert events_of(terminal, "deploy", monkeypatch) == []
     terminal.edit("nodes:\n", "settings: {snapshot-count: 5000}\nnodes:\n")
     assert events_of(terminal, "deploy", monkeypatch) == ["pause", "stops", "resume"]
@@ -71,5 +61,5 @@ def test_a_deploy_pauses_only_if_it_restarts(tmp_path, monkeypatch):
 def test_there_is_no_pause_for_a_later_etcd_or_for_a_stop_without_a_start(
     version, line, tmp_path, monkeypatch
 ):
-    terminal = deployed_site(World, tmp_path, monkeypatch, version=version, with_auth=False)
+    terminal = deployed_site(tmp_path, monkeypatch, version=version, with_auth=False, rolling=True)
     assert events_of(terminal, line, monkeypatch) == ["stops"]

@@ -13,7 +13,8 @@ from etcdctl_remote.features.recovery.lost_quorum import refuse_quorum, refuse_s
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.plan.step import Plan
 from tests.simulation.builders import deployed_world
-from tests.simulation.snapshots import SnapshotWorld
+from tests.simulation.cluster import World
+from tests.simulation.parts.snapshots import Snapshots
 from tests.unit.features.recovery.restore_plans import (
     AT,
     observe_for_restore,
@@ -23,9 +24,10 @@ from tests.unit.features.recovery.restore_plans import (
 )
 
 
-def world_after_loss(desired: DesiredState, gone: int = 2) -> SnapshotWorld:
+def world_after_loss(desired: DesiredState, gone: int = 2) -> World:
     """Return a cluster in which `gone` members have lost their data and their programs."""
-    world = SnapshotWorld(**vars(deployed_world(desired)))
+    world = deployed_world(desired)
+    world.snapshots = Snapshots(world)
     for machine in list(world.machines.values())[len(world.machines) - gone :]:
         world.stop(machine.name)
         machine.paths = {}
@@ -53,7 +55,7 @@ def plan_from_logs(
     )
 
 
-def plan_recovery(desired: DesiredState, world: SnapshotWorld, at: datetime = AT) -> Plan:
+def plan_recovery(desired: DesiredState, world: World, at: datetime = AT) -> Plan:
     state = observe_for_restore(desired, world)
     if note := resume.note_to_continue(ours(desired, world), state, {}):
         state = resume.with_old_data(state, note, read_moved_aside(desired.cluster, note, world.observe))

@@ -26,10 +26,10 @@ from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.data import ASIDE
 from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.builders import blank_world, deployed_world
-from tests.simulation.cluster import run
+from tests.simulation.cluster import World, run
 from tests.simulation.deployment import SimulatedSession
 from tests.simulation.fake_hosts import replay_session
-from tests.simulation.snapshots import SnapshotWorld
+from tests.simulation.parts.snapshots import Snapshots
 
 BACKUP = FetchedBackup(Path("demo.db"), "demo.db")
 AT = datetime(2026, 11, 21, 5, 0, 0, tzinfo=UTC)
@@ -43,13 +43,13 @@ def survivor(node: str, index: int, term: int = 2) -> Survivor:
     return Survivor(node, tail, last_file_name="0.wal", written=AT, database_bytes=1000)
 
 
-def log_end(world: SnapshotWorld, name: str, place: str) -> tuple[int, int]:
+def log_end(world: World, name: str, place: str) -> tuple[int, int]:
     """Return the last index and term of a log. A restored log starts anew, with one entry for each member."""
-    token, log = world.data_at(name, place)
+    token, log = world.snapshots.data_at(name, place)
     return (len(world.machines), 1) if token else (8 + len(log or ()), 2)  # only restored data has a token
 
 
-def survivor_logs(world: SnapshotWorld, state: ClusterState) -> dict[str, Survivor]:
+def survivor_logs(world: World, state: ClusterState) -> dict[str, Survivor]:
     """Return where the log of each member with data ends."""
     return {
         name: survivor(name, *log_end(world, name, host.installed.data))
@@ -58,7 +58,7 @@ def survivor_logs(world: SnapshotWorld, state: ClusterState) -> dict[str, Surviv
     }
 
 
-def observe_for_restore(desired: DesiredState, world: SnapshotWorld) -> ClusterState:
+def observe_for_restore(desired: DesiredState, world: World) -> ClusterState:
     """Observe the paths that a restore reads, and raise its refusals."""
     paths = {
         name: (*host_paths, desired.cluster.paths.restore_note, *_moved_aside(world, name))
@@ -69,7 +69,7 @@ def observe_for_restore(desired: DesiredState, world: SnapshotWorld) -> ClusterS
     return state
 
 
-def _moved_aside(world: SnapshotWorld, name: str) -> list[str]:
+def _moved_aside(world: World, name: str) -> list[str]:
     return [path for path in world.machines[name].paths if f"/{ASIDE}." in path]
 
 
@@ -90,7 +90,7 @@ def plan_restore(
     return restore.plan(rebuild_job(desired, state, backup.path, at), backup, None)
 
 
-def ours(desired: DesiredState, world: SnapshotWorld) -> OurInstallation:
+def ours(desired: DesiredState, world: World) -> OurInstallation:
     return OurInstallation(
         SimulatedSession(desired.cluster, Fleet({}), None, UserInterface(), world=world), desired
     )
@@ -101,7 +101,7 @@ def installation_observing(desired: DesiredState, state: ClusterState) -> OurIns
     return OurInstallation(replace(replay_session(desired), states=repeat(state)), desired)
 
 
-def plan_undo(desired: DesiredState, world: SnapshotWorld, at: datetime) -> Plan:
+def plan_undo(desired: DesiredState, world: World, at: datetime) -> Plan:
     """Plan as `undo` does."""
     cluster = desired.cluster
     state = observe_for_restore(desired, world)
@@ -115,7 +115,7 @@ def plan_undo(desired: DesiredState, world: SnapshotWorld, at: datetime) -> Plan
     return plan(again, before, furthest(survivor_logs(world, before)))
 
 
-def close_run(installation: OurInstallation, world: SnapshotWorld) -> None:
+def close_run(installation: OurInstallation, world: World) -> None:
     """Do the last part of a change, for tests that run a plan without `run_with_parts`."""
     paths = dict.fromkeys(world.machines, (installation.cluster.paths.restore_note,))
     note = installation.read_note(world.observe(paths))
@@ -124,7 +124,7 @@ def close_run(installation: OurInstallation, world: SnapshotWorld) -> None:
     run(Plan("close", (installation.close(note),)), world)
 
 
-def run_undo(desired: DesiredState, world: SnapshotWorld, at: datetime) -> None:
+def run_undo(desired: DesiredState, world: World, at: datetime) -> None:
     """Run the undo, and start the members whose data it has put back."""
     run(plan_undo(desired, world, at), world)
     close_run(ours(desired, world), world)
@@ -133,21 +133,20 @@ def run_undo(desired: DesiredState, world: SnapshotWorld, at: datetime) -> None:
         run(plan_start(desired.cluster, observe_for_restore(desired, world), desired.generation), world)
 
 
-def world_with_backup(desired: DesiredState, *, live: bool = True) -> SnapshotWorld:
+def world_with_backup(desired: DesiredState, *, live: bool = True) -> World:
     """Return a cluster that wrote `second` after a backup of `first`. Without `live`, its hosts are blank."""
-    world = SnapshotWorld(
-        **vars(deployed_world(desired) if live else blank_world(desired)), snapshots={BACKUP.path: ["first"]}
-    )
+    world = deployed_world(desired) if live else blank_world(desired)
+    world.snapshots = Snapshots(world, {BACKUP.path: ["first"]})
     if live:
         world.write("second")
     return world
 
 
-def observe_and_plan(desired: DesiredState, world: SnapshotWorld, at: datetime = AT) -> Plan:
+def observe_and_plan(desired: DesiredState, world: World, at: datetime = AT) -> Plan:
     return plan_restore(desired, observe_for_restore(desired, world), BACKUP, at)
 
 
-def restored_world(desired: DesiredState) -> SnapshotWorld:
+def restored_world(desired: DesiredState) -> World:
     """Return a cluster that was restored, and has taken a write since."""
     world = world_with_backup(desired)
     run(observe_and_plan(desired, world), world)
@@ -155,7 +154,7 @@ def restored_world(desired: DesiredState) -> SnapshotWorld:
     return world
 
 
-def without_old_data(world: SnapshotWorld, *names: str) -> SnapshotWorld:
+def without_old_data(world: World, *names: str) -> World:
     """Delete the old data on these hosts, as happens to free space or when a member is replaced."""
     for name in names:
         for path in [path for path in world.machines[name].paths if "moved-aside" in path]:

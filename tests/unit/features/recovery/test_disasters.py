@@ -17,9 +17,10 @@ from etcdctl_remote.features.members.readdress_rebuild import readdress_rebuild
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.values.codes import code_of
 from tests.simulation.consent import unattended_consent
-from tests.simulation.damaged_cluster import STALE_WRITES, WRITES, Fate
+from tests.simulation.damaged_cluster import STALE_WRITES, Fate
 from tests.simulation.disasters import WITHOUT_QUORUM, new_disaster_operator
-from tests.simulation.rebuilds import WORLDS
+from tests.simulation.parts.damage import WRITES
+from tests.simulation.rebuilds import INSTALLATIONS
 
 CURRENT = Fate.CURRENT  # stopped, with all writes
 STALE = Fate.STALE  # stopped early, with only `STALE_WRITES`
@@ -111,7 +112,9 @@ class Disaster:
 
 def all_disasters():
     """Combine each mix of fates with each pair of backups. If a member is newer than all backups, two pairs suffice."""
-    for installation, mix, stopped in product(WORLDS, combinations_with_replacement(Fate, 3), (False, True)):
+    for installation, mix, stopped in product(
+        INSTALLATIONS, combinations_with_replacement(Fate, 3), (False, True)
+    ):
         beats_all_backups = any(fate.gives > NEWEST for fate in mix)
         # n1 and n2 elect a leader before n3 starts, so the worst members come first.
         disasters = (Disaster(installation, mix[::-1], *pair, stopped=stopped) for pair in BACKUPS)
@@ -166,7 +169,7 @@ def write_and_check_health(operator, count, written):
     for _ in range(count if world.has_quorum() else 0):
         written.append(f"later{next(KEY_NUMBERS)}")
         world.write(written[-1])
-    key_counts = {len(keys) for keys in world.served().values()}
+    key_counts = {len(keys) for keys in world.damage.served().values()}
     if len(key_counts) > 1:
         codes = {code_of(each.error) for each in operator.health().endpoints}
         assert codes & {"data-differs", "newer-data", "revision-fell"}
@@ -206,14 +209,14 @@ def follow_advice(disaster, folder, monkeypatch):
         operator.allow = "gives-up-writes" if has_chosen else ""
         plans[command] = run_advised(operator, command, disaster)
         if plans[command].dangers:  # the operator has confirmed that the clients' writes may be lost
-            kept = set().union(*operator.world.served().values())
+            kept = set().union(*operator.world.damage.served().values())
             written = [key for key in written if key in kept]
         write_and_check_health(operator, disaster.writes, written)
 
     # All members serve the best copy, and what clients have written since.
     if disaster.newest:
         assert operator.world.has_quorum()
-        (served,) = set(map(tuple, operator.world.served().values()))  # the same keys on all members
+        (served,) = set(map(tuple, operator.world.damage.served().values()))  # the same keys on all members
         best_member = max(fate.gives for fate in disaster.fates)
         least = best_member if disaster.may_overlook_backup else disaster.newest
         expected = [[*WRITES[:count], *written] for count in range(least, disaster.newest + 1)]

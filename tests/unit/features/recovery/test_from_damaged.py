@@ -2,7 +2,7 @@
 
 A salvage builds a snapshot from the files of a damaged member. The `operator` runs whole tasks on a cluster of one member
 with the keys `first` and `second`, once deployed by us and once attached. `note()` is the hosts' record of the run.
-`world.kept` has the data that was moved aside: by host and time stamp, its cluster's token and its keys.
+`world.snapshots.kept` has the data that was moved aside: by host and time stamp, its cluster's token and its keys.
 """
 
 import pytest
@@ -15,15 +15,15 @@ from etcdctl_remote.features.backups.salvage.salvage import Salvaged
 from etcdctl_remote.features.backups.stored.manifest import Content
 from etcdctl_remote.features.backups.trial_member import DrillResult
 from etcdctl_remote.features.recovery import from_damaged
-from tests.simulation.rebuilds import WORLDS, Operator, new_operator
+from tests.simulation.rebuilds import INSTALLATIONS, Operator, new_operator
 
 
 def simulated_salvage(session, state, folder, request, evidence):
     """Return a snapshot of n1's keys. The additional key `salvaged` shows that a cluster was built from it."""
     path = folder / "salvaged.db"
     path.touch()
-    _, keys = session.world.data_at("n1", state.installed["n1"].data)
-    session.world.snapshots[path] = [*keys, "salvaged"]
+    _, keys = session.world.snapshots.data_at("n1", state.installed["n1"].data)
+    session.world.snapshots.files[path] = [*keys, "salvaged"]
     proof = DrillResult(
         Content(revision=3, compacted=0, keys=3, hash=0), alarms=(), auth=False, where="laptop", seconds=0
     )
@@ -35,7 +35,7 @@ def salvage(operator):
     return operator.recover(salvage=True)
 
 
-@pytest.fixture(params=WORLDS)
+@pytest.fixture(params=INSTALLATIONS)
 def operator(request, tmp_path, monkeypatch):
     monkeypatch.setattr(from_damaged, "salvage_member", simulated_salvage)
     return new_operator(request.param, tmp_path, monkeypatch, size=1)
@@ -49,7 +49,7 @@ def test_a_plain_recover_continues_a_killed_salvage(operator):
         elif not killed.note().done:
             killed.recover()
         killed.assert_serves("first", "second", "salvaged")
-        assert ["first", "second"] in [log for _, log in killed.world.kept.values()]
+        assert ["first", "second"] in [log for _, log in killed.world.snapshots.kept.values()]
 
 
 def test_a_cluster_with_a_quorum_is_not_salvaged(operator):

@@ -50,7 +50,7 @@ class Run:
         self._delete(prefix, [[key] for key in self._keys(prefix)[:count]], after, interruption)
 
     def compact(self):
-        self.site.world.etcd.compact()
+        self.site.world.keys.etcd.compact()
         self.model.compact()
 
     def backup(self):

@@ -26,7 +26,7 @@ def site(tmp_path, monkeypatch):
 
 def lose_keys(site):
     site.delete(["/app/a", "/app/b"])
-    site.world.etcd.compact()
+    site.world.keys.etcd.compact()
 
 
 def refusal(site, line, code=exit_codes.REFUSED):
@@ -62,16 +62,16 @@ def test_a_timers_backups_count_after_the_schedule_is_removed(site):
 
 def test_a_host_that_is_down_has_no_backups_if_no_other_had_a_timer(site):
     assert site.run("backup.schedule --remove -y").code == 0
-    site.world.manifests.clear()
-    site.world.take_away("n3")
+    site.world.site.manifests.clear()
+    site.world.site.take_away("n3")
     for line in (CHOOSE, LATEST):
         lose_keys(site)
         assert site.run(line).code == 0
 
 
 def test_a_host_with_a_timer_that_is_down_matters_only_if_the_keys_come_from_a_backup(site):
-    site.world.take_away("n3")
-    site.world.etcd.compact()
+    site.world.site.take_away("n3")
+    site.world.keys.etcd.compact()
     site.delete(["/app/a", "/app/b"])
     assert site.run(CHOOSE).code == 0
     lose_keys(site)
@@ -91,7 +91,7 @@ def test_a_location_that_is_not_mounted_matters_only_if_the_history_is_compacted
 def test_a_backup_that_is_not_read_may_hide_a_compacted_deletion(site, tmp_path, lost):
     site.delete(["/app/a"])
     site.put("/other", "new")
-    site.world.etcd.compact()
+    site.world.keys.etcd.compact()
     site.delete(["/app/b"])
     shutil.rmtree(site.calendar.terminal.folder / "backups")
     (path,) = tmp_path.glob(lost)
@@ -104,7 +104,7 @@ def test_a_backup_that_is_not_read_may_hide_a_compacted_deletion(site, tmp_path,
 
 def test_a_prefix_is_not_taken_for_intact_while_a_location_is_missing(site, tmp_path):
     site.put("/other", "new")
-    site.world.etcd.compact()
+    site.world.keys.etcd.compact()
     site.delete(["/other"])
     shutil.rmtree(tmp_path / "nas/etcd")
     report = refusal(site, f"{CHOOSE} --key /other")
@@ -116,7 +116,7 @@ def test_overwrite_needs_a_source_so_that_a_deleted_token_stays_deleted(site):
     site.put("/app/token", "secret")
     site.delete(["/app/token"])
     site.put("/app/a", "new")
-    intact = site.world.etcd.revision
+    intact = site.world.keys.etcd.revision
     site.put("/app/b", "mistake")
     overwrite = "restore --prefix /app/ --overwrite --confirm demo"
     refusal(site, overwrite, exit_codes.USAGE)

@@ -4,9 +4,9 @@ The cluster has the keys `first` and `second`. The default backup has only `firs
 `kill_before` takes the beginning of a stage's title.
 
 `killed_everywhere` yields a copy of the operator for each step, killed before that step. `operator.note()` is the hosts'
-record of the last run, or None; recording that it is `done` is the run's ending. A host swaps its data by two renames:
-the old data aside, then the new data into place. `world.kept` has the data that was moved aside: by host and time stamp,
-its cluster's token and its keys.
+record of the last run, or None; recording that it is `done` is the run's ending. A host swaps its data by two renames: the
+old data aside, then the new data into place. `world.snapshots.kept` has the data that was moved aside: by host and time
+stamp, its cluster's token and its keys.
 """
 
 import json
@@ -21,7 +21,7 @@ from etcdctl_remote.features.recovery import revisions
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.plan.steps.restore import SwapData
 from tests.simulation import attached
-from tests.simulation.rebuilds import WORLDS, Operator, new_operator
+from tests.simulation.rebuilds import INSTALLATIONS, Operator, new_operator
 
 RECORD = "/var/lib/etcdctl-remote/restore-2379.unfinished"  # the note of a run on an attached cluster
 only_attached = pytest.mark.parametrize("operator", ["attached"], indirect=True)
@@ -36,7 +36,7 @@ def size():
     return 3
 
 
-@pytest.fixture(params=WORLDS)
+@pytest.fixture(params=INSTALLATIONS)
 def operator(request, tmp_path, monkeypatch, size):
     return new_operator(request.param, tmp_path, monkeypatch, size)
 
@@ -51,7 +51,7 @@ def boot_between_the_renames(operator):
     """Leave n1 with its old data moved aside and its new data not yet in place, and let its etcd start."""
     operator.kill_before("Start", Operator.restore)
     # Turn n1's swapped data back into prepared data that waits for the second rename.
-    operator.world.restored["n1"] = operator.world.data_at("n1", "")
+    operator.world.snapshots.restored["n1"] = operator.world.snapshots.data_at("n1", "")
     lose_data(operator.world, "n1")
     operator.world.start("n1")
 
@@ -144,7 +144,7 @@ def test_an_undo_of_another_backup_brings_back_the_writes_to_an_unfinished_resto
     notes = " ".join(operator.restore("other").note_texts)
     operator.assert_serves("other")
     # The folder with the data from before the first restore, which alone has `second`.
-    (stamp,) = {stamp for (_, stamp), (_, log) in operator.world.kept.items() if "second" in log}
+    (stamp,) = {stamp for (_, stamp), (_, log) in operator.world.snapshots.kept.items() if "second" in log}
     assert f"stays in moved-aside.{stamp}, but no undo reaches it" in notes
     operator.undo()
     operator.assert_serves("first", "meanwhile")

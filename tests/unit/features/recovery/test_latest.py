@@ -19,22 +19,18 @@ from etcdctl_remote.features.backups.stored.manifest import Content, Drill, KeyC
 from etcdctl_remote.plan.steps.snapshot import Sums
 from tests import exit_codes
 from tests.simulation.accounts import keys_in
+from tests.simulation.cluster import World
 from tests.simulation.machine import Machine
+from tests.simulation.parts.snapshots import Snapshots
 from tests.simulation.passing_time import Calendar, deployed_calendar
 from tests.simulation.rebuilds import read_simulated_data
-from tests.simulation.site import ClientHost, SiteWorld
-from tests.simulation.snapshots import SnapshotWorld
+from tests.simulation.terminal import site_world
 from tests.unit.features.backups.stored.manifests import manifest
 from tests.unit.features.converge.commits import check_out
 
 pytestmark = pytest.mark.slow
 
 LATEST = "restore --from latest --confirm demo"
-
-
-@dataclass
-class World(SiteWorld, SnapshotWorld):
-    """Hosts with timers, whose data can be restored."""
 
 
 class SnapshotFiles(dict):
@@ -87,7 +83,7 @@ class Story:
             content=None,
             counted=KeyCount(self.revision, len(self.keys)),
         )
-        self.world.manifests[node] = backup.encode().decode().replace("\n", "")
+        self.world.site.manifests[node] = backup.encode().decode().replace("\n", "")
         return f"{node}:{backup.name}"
 
     def refusal(self):
@@ -102,7 +98,8 @@ class Story:
 def story(tmp_path, monkeypatch):
     (tmp_path / "nas").mkdir()
     site = deployed_calendar(tmp_path, monkeypatch, f"backup: {{to: [backups, {tmp_path}/nas/etcd]}}\n")
-    world = site.terminal.world = World(**vars(site.terminal.world), snapshots=SnapshotFiles())
+    world = site.terminal.world
+    world.snapshots = Snapshots(world, SnapshotFiles())
     story = Story(site)
 
     def download(reporter, state, path, node):
@@ -115,11 +112,12 @@ def story(tmp_path, monkeypatch):
         content = Content(story.revision, compacted=0, keys=len(story.keys), hash=1)
         return replace(backup, content=content).after(Drill(backup.taken_at, "laptop", True, 1.0)), ()
 
-    def endpoint(*arguments):
-        return replace(World._endpoint(world, *arguments), revision=story.revision)
+    def observe_host(*arguments):
+        host = World.observe_host(world, *arguments)
+        return replace(host, endpoint=host.endpoint and replace(host.endpoint, revision=story.revision))
 
     read_simulated_data(monkeypatch, lambda session: world)
-    monkeypatch.setattr(world, "_endpoint", endpoint)
+    monkeypatch.setattr(world, "observe_host", observe_host)
     monkeypatch.setattr(save, "save_from_majority", download)
     monkeypatch.setattr(save, "_drill", drill)
     monkeypatch.setattr(save, "_count_keys", lambda *_: KeyCount(story.revision, len(story.keys)))
@@ -131,8 +129,8 @@ def reinstall(story):
     """Give all hosts blank disks."""
     old = story.world
     machines = {name: Machine(name, machine.peer) for name, machine in old.machines.items()}
-    clients = {name: ClientHost() for name in old.clients}
-    story.site.terminal.world = World(machines, clients=clients, snapshots=old.snapshots)
+    world = story.site.terminal.world = site_world(machines, old.site.clients)
+    world.snapshots = Snapshots(world, old.snapshots.files)
     story.site.wait()
 
 

@@ -1,7 +1,7 @@
 """A script's restore locks out no application unless it allows that, and needs no code for what it only takes back."""
 
 import shutil
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 import pytest
 
@@ -12,20 +12,15 @@ from tests import exit_codes
 from tests.simulation.accounts import accounts_in
 from tests.simulation.endings import deployed_site, take_simulated_backups
 from tests.simulation.machine import Machine
-from tests.simulation.site import SiteWorld
-from tests.simulation.snapshots import SnapshotWorld
+from tests.simulation.parts.snapshots import Snapshots
 from tests.unit.features.backups.stored.manifests import manifest
 
 RESTORE = "restore --from old --confirm demo"
 
 
-@dataclass
-class World(SiteWorld, SnapshotWorld):
-    """A cluster with clients, whose data can be replaced."""
-
-
 def site_with_backup(tmp_path, monkeypatch, **options):
-    terminal = deployed_site(World, tmp_path, monkeypatch, **options)
+    terminal = deployed_site(tmp_path, monkeypatch, **options)
+    terminal.world.snapshots = Snapshots(terminal.world)
     take_simulated_backups(terminal, tmp_path, monkeypatch)("old")
     return terminal
 

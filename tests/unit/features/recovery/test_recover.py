@@ -88,7 +88,7 @@ def test_second_recovery_raises_revisions_by_time_not_cumulatively(tmp_path: Pat
             machine.log = None
         world.stop_all()
         run(plan_recovery(desired, world, at), world)
-        raised_by = world.raised[world.machines["n1"].token]  # the token names the new cluster
+        raised_by = world.snapshots.raised[world.machines["n1"].token]  # the token names the new cluster
         first_revisions.append(raised_by + 1)  # the log has 1 write
     assert first_revisions == [
         int(at.timestamp()) * REVISIONS_PER_SECOND for at in (AT, AT + timedelta(days=1))

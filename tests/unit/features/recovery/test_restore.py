@@ -3,8 +3,8 @@
 The backup has the key `first`. The cluster wrote `second` after the backup, and writes `third` after the restore.
 
 The `world` is a simulated cluster, and `run` executes a plan in it. `world.holds()` lists the keys in each host's data;
-None stands for no data. `world.kept` has the data that was moved aside: by host and time stamp, its cluster's token and
-its keys. `restored_world` is after the restore, and has `first` and `third`. `killed_runs` yields a copy of a
+None stands for no data. `world.snapshots.kept` has the data that was moved aside: by host and time stamp, its cluster's
+token and its keys. `restored_world` is after the restore, and has `first` and `third`. `killed_runs` yields a copy of a
 world for each step of a plan, killed before that step. `AT`, `LATER` and `LAST` are successive times. The restore's note
 is the file on each host that records the run and how far it has come.
 """
@@ -32,10 +32,9 @@ from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import Remove
 from tests.simulation.builders import desired_cluster
-from tests.simulation.cluster import Crash, run
+from tests.simulation.cluster import Crash, World, run
 from tests.simulation.fake_hosts import PermissiveSession, fake_session
 from tests.simulation.kills import killed_runs
-from tests.simulation.snapshots import SnapshotWorld
 from tests.unit.features.recovery.restore_plans import (
     AT,
     BACKUP,
@@ -76,7 +75,7 @@ def test_restore_serves_the_backup_and_undo_brings_the_old_data_back(tmp_path: P
     run_undo(desired, world, AT + timedelta(hours=1))
     assert world.holds() == [["first", "second"]] * 3
     assert world.has_quorum()
-    assert ["first", "third"] in [log for _, log in world.kept.values()]
+    assert ["first", "third"] in [log for _, log in world.snapshots.kept.values()]
 
 
 @pytest.mark.slow
@@ -105,7 +104,7 @@ def test_restore_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path, li
 def test_undo_killed_after_any_step_is_finished_by_a_rerun(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
 
-    def killed_undos() -> Iterator[SnapshotWorld]:
+    def killed_undos() -> Iterator[World]:
         return killed_runs(restored_world(desired), lambda world: plan_undo(desired, world, LATER))
 
     for world in killed_undos():
@@ -221,7 +220,7 @@ def test_undo_by_renames_is_refused_if_a_host_has_no_earlier_data(tmp_path: Path
     """
     desired = desired_cluster(tmp_path)
 
-    def world_in_use() -> SnapshotWorld:
+    def world_in_use() -> World:
         world = restored_world(desired)
         for machine in world.machines.values():
             if not noted:

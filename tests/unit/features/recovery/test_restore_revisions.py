@@ -1,8 +1,8 @@
 """A restore and its undo raise the revision, or warn if the release cannot.
 
 Clients that watch keys miss changes if the revision falls. So a restored cluster begins at least `MIN_REVISION_GAP` above
-every known revision, and at least at a million times the Unix time. `world.raised` says, for each cluster by its token,
-how far the revision was raised. `LATER` is two hours after `AT`.
+every known revision, and at least at a million times the Unix time. `world.snapshots.raised` says, for each cluster by its
+token, how far the revision was raised. `LATER` is two hours after `AT`.
 """
 
 from dataclasses import replace
@@ -22,7 +22,7 @@ from etcdctl_remote.features.recovery.revisions import MIN_REVISION_GAP, restore
 from etcdctl_remote.features.recovery.undo import old_members
 from etcdctl_remote.observed.state import ClusterState
 from tests.simulation.builders import desired_cluster
-from tests.simulation.snapshots import restored_revision
+from tests.simulation.parts.snapshots import restored_revision
 from tests.unit.features.recovery.restore_plans import (
     AT,
     BACKUP,
@@ -41,11 +41,11 @@ def test_an_undo_raises_revisions(tmp_path: Path) -> None:
     """Revisions must exceed the restored cluster's by `MIN_REVISION_GAP`, or API servers keep serving from their caches."""
     desired = desired_cluster(tmp_path)
     world = restored_world(desired)
-    before = world.raised[world.machines["n1"].token]
+    before = world.snapshots.raised[world.machines["n1"].token]
     notes = plan_undo(desired, world, LATER).note_texts
     assert any(note.startswith("all data written to demo since the restore that started") for note in notes)
     run_undo(desired, world, LATER)
-    assert world.raised[world.machines["n1"].token] >= before + MIN_REVISION_GAP
+    assert world.snapshots.raised[world.machines["n1"].token] >= before + MIN_REVISION_GAP
 
 
 def test_undo_warns_watchers_if_the_release_cannot_raise_revisions(tmp_path: Path) -> None:

@@ -1,8 +1,8 @@
 """Restores, undos, starts, reboots and kills in any order lose no data, and never split the cluster.
 
 Hypothesis chooses a sequence of the methods of `Scenario`. After each, every key that was ever acknowledged must be in
-some host's data: in place (`machine.log`) or moved aside (`world.kept`). A machine's `token` names the cluster that its
-data belongs to; each restore makes a new one.
+some host's data: in place (`machine.log`) or moved aside (`world.snapshots.kept`). A machine's `token` names the cluster
+that its data belongs to; each restore makes a new one.
 """
 
 from collections.abc import Iterator
@@ -24,8 +24,8 @@ from etcdctl_remote.features.recovery.restore import plan
 from etcdctl_remote.features.recovery.resume import note_to_continue
 from etcdctl_remote.plan.step import Plan
 from tests.simulation.builders import desired_cluster
-from tests.simulation.cluster import Crash, run
-from tests.simulation.snapshots import SnapshotWorld
+from tests.simulation.cluster import Crash, World, run
+from tests.simulation.parts.part import Part
 from tests.unit.features.recovery.restore_plans import (
     AT,
     BACKUP,
@@ -39,22 +39,21 @@ from tests.unit.features.recovery.restore_plans import (
 
 
 @dataclass
-class TimedWorld(SnapshotWorld):
-    """A world whose logs record when their member last had a leader."""
+class TimedLogs(Part):
+    """Logs that record when their member last had a leader."""
 
     at: datetime = AT  # the simulated time
     led_at: dict[tuple[str, str | None], datetime] = field(default_factory=dict)
     """When each member last had a leader, by host and cluster token."""
 
-    def settle(self) -> None:
-        super().settle()
-        for machine in self._connected_members(self.leader) if self.leader else ():
+    def after_settling(self) -> None:
+        for machine in self.world.serving():
             self.led_at[machine.name, machine.token] = self.at
 
     def logs(self) -> dict[str, Survivor]:
         """Return where each host's log ends. Only the term and the time matter here; the other values are arbitrary."""
         logs = {}
-        for name, machine in self.machines.items():
+        for name, machine in self.world.machines.items():
             written = self.led_at.get((name, machine.token))
             term = RESTORED_TERM + 1 if written else RESTORED_TERM  # the first election raises it
             if machine.log is not None:
@@ -70,7 +69,7 @@ class Scenario:
     """An operator's actions, and the data that an undo has been promised to bring back."""
 
     desired: DesiredState
-    world: TimedWorld
+    world: World
     promised: list[str] | None = None
     """The keys that an undo must bring back, according to the plan of the last restore."""
     count: Iterator[int] = field(default_factory=lambda: iter(range(1000)))  # numbers the keys
@@ -88,8 +87,8 @@ class Scenario:
 
     def restore(self, kill_step: int | None) -> None:
         state = observe_for_restore(self.desired, self.world)
-        at = self.world.at
-        earlier = note_to_continue(ours(self.desired, self.world), state, self.world.logs())
+        at = self.world.custom.at
+        earlier = note_to_continue(ours(self.desired, self.world), state, self.world.custom.logs())
         restore_plan = plan(
             replace(rebuild_job(self.desired, state, BACKUP.path, at), interrupted_run=earlier), BACKUP, None
         )
@@ -105,7 +104,7 @@ class Scenario:
     def undo(self, kill_step: int | None) -> None:
         """Run the undo, with a `start` before its last stage, and check that the promised keys are back."""
         cluster = self.desired.cluster
-        undo_plan = plan_undo(self.desired, self.world, self.world.at)
+        undo_plan = plan_undo(self.desired, self.world, self.world.custom.at)
         data_stages = undo_plan.stages[:-1]
         last_stage = undo_plan.stages[-1:]
         if not self.completes(replace(undo_plan, stages=data_stages), kill_step):
@@ -170,15 +169,17 @@ def desired(tmp_path_factory: pytest.TempPathFactory) -> DesiredState:
 def test_no_write_is_lost_in_any_sequence_of_restores_undos_and_kills(
     desired: DesiredState, actions: list[tuple[str, int, int | None]]
 ) -> None:
-    scenario = Scenario(desired, TimedWorld(**vars(world_with_backup(desired))))
+    world = world_with_backup(desired)
+    world.custom = TimedLogs(world)
+    scenario = Scenario(desired, world)
     written = {"first", "second"}
     for action, minutes, kill_step in actions:
-        scenario.world.at += timedelta(minutes=minutes)
+        scenario.world.custom.at += timedelta(minutes=minutes)
         try:
             getattr(scenario, action)(kill_step)
         except Refused:
             continue
         written |= set(scenario.world.acknowledged)
         logs = [machine.log for machine in scenario.world.machines.values()]
-        logs += [log for _, log in scenario.world.kept.values()]
+        logs += [log for _, log in scenario.world.snapshots.kept.values()]
         assert written <= {key for log in logs for key in log or ()}

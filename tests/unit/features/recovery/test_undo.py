@@ -32,10 +32,11 @@ from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.plan.step import Plan, Step
 from etcdctl_remote.plan.steps.restore import PrepareData, SwapData
 from etcdctl_remote.plan.steps.snapshot import Incomplete
-from tests.simulation.cluster import Crash, run
+from tests.simulation.cluster import Crash, World, run
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, new_deployment
-from tests.simulation.snapshots import SnapshotWorld
+from tests.simulation.parts.part import Part
+from tests.simulation.parts.snapshots import Snapshots
 from tests.unit.features.patroni.patroni_keys import member, scopes
 from tests.unit.features.recovery.restore_plans import (
     BACKUP,
@@ -48,8 +49,8 @@ from tests.unit.features.recovery.restore_plans import (
 
 
 @dataclass
-class DamagedWorld(SnapshotWorld):
-    """A world in which some hosts' old data is too damaged for etcd to start."""
+class Faults(Part):
+    """Some hosts' old data is too damaged for etcd to start."""
 
     damaged: set[str] = field(default_factory=set)
     fails: dict[type[Step], Problem] = field(default_factory=dict)
@@ -57,16 +58,17 @@ class DamagedWorld(SnapshotWorld):
     killed_in_swap: str = ""
     """The host whose swap is interrupted by a kill: it then has the new member's identity, but no data."""
 
-    def _do(self, step: Step) -> None:
+    def do(self, step: Step) -> bool:
         if isinstance(step, SnapshotFromData) and step.host in self.damaged:
             raise Unreadable(f"{step.host}: its data is damaged")
         if type(step) in self.fails:
             raise self.fails[type(step)]
-        super()._do(step)
         if isinstance(step, SwapData) and step.host == self.killed_in_swap:
             self.killed_in_swap = ""
-            self.machines[step.host].log = None
+            self.world.snapshots.do(step)
+            self.world.machines[step.host].log = None
             raise Crash
+        return False
 
 
 def restored_deployment(
@@ -76,11 +78,12 @@ def restored_deployment(
     damaged: Collection[str] = (),
     size: int = 3,
     empty: Collection[str] = (),
-) -> tuple[Deployment, DamagedWorld]:
+) -> tuple[Deployment, World]:
     """Return a cluster that was restored from an empty backup and written to since. The hosts in `empty` had no old data."""
     deployment = new_deployment(folder, size)
-    world = DamagedWorld(**vars(deployment.world), snapshots={BACKUP.path: []}, damaged=set(damaged))
-    deployment.world = world
+    world = deployment.world
+    world.snapshots = Snapshots(world, {BACKUP.path: []})
+    world.custom = Faults(world, damaged=set(damaged))
     for name in empty:
         world.stop(name)
         world.machines[name].log = None
@@ -128,7 +131,7 @@ def test_second_undo_is_refused_and_changes_nothing(tmp_path: Path, monkeypatch:
     with pytest.raises(Refused, match="no host of demo has a record of a restore") as caught:
         undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
     # The undo has moved the restored data aside, under a stamp with this ending.
-    (stamp,) = {stamp for _, stamp in world.kept if stamp.endswith("-undone")}
+    (stamp,) = {stamp for _, stamp in world.snapshots.kept if stamp.endswith("-undone")}
     assert caught.value.hint.endswith(f"run `restore --from n1:moved-aside.{stamp}`")
     assert world.holds() == [["first"]] * 3
 
@@ -148,10 +151,10 @@ def test_undo_is_refused_unless_a_majority_of_logs_is_readable(
     assert world.holds() == [["since"]] * 5
 
 
-def kill_undo_during_swap(folder: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Deployment, DamagedWorld]:
+def kill_undo_during_swap(folder: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Deployment, World]:
     """Kill an undo in the middle of the last host's swap, when that host has no data."""
     deployment, world = restored_deployment(folder, monkeypatch)
-    world.killed_in_swap = "n3"
+    world.custom.killed_in_swap = "n3"
     with pytest.raises(Crash):
         undo.undo(deployment.session(), unattended_consent([], confirm="demo"), folder)
     assert world.holds() == [["first"], ["first"], None]
@@ -227,7 +230,7 @@ def test_undo_falls_back_to_renames_if_the_data_cannot_be_rebuilt(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, step: type[Step], problem: Problem
 ) -> None:
     deployment, world = restored_deployment(tmp_path, monkeypatch)
-    world.fails[step] = problem
+    world.custom.fails[step] = problem
     shown: list[Plan] = []
     undo.undo(
         deployment.session(), unattended_consent(shown, confirm="demo", allow="revisions-go-back"), tmp_path
@@ -273,7 +276,7 @@ def test_a_release_that_cannot_raise_revisions_renames_unless_patroni_uses_it(
 
 def test_undo_does_not_fall_back_to_renames_while_patroni_runs(tmp_path, monkeypatch):
     deployment, world = restored_deployment(tmp_path, monkeypatch)
-    world.fails[PrepareData] = Refused("n1: there is no room")
+    world.custom.fails[PrepareData] = Refused("n1: there is no room")
     monkeypatch.setattr(patroni, "read_scopes", lambda session: scopes({"a": member()}))
     with pytest.raises(Refused, match=r"no room.*promote a replica"):
         undo.undo(deployment.session(), unattended_consent([], confirm="demo"), tmp_path)
@@ -299,7 +302,7 @@ def test_undo_does_not_fall_back_to_renames_while_patroni_runs(tmp_path, monkeyp
 def test_data_that_may_be_outdated_is_not_renamed_back(tmp_path, monkeypatch, old, reason):
     """The rebuild fails, and `old` is what was read from the old data. Here etcd knows us only by the root password."""
     deployment, world = restored_deployment(tmp_path, monkeypatch)
-    world.fails[SnapshotFromData] = Refused("n1: there is no room")
+    world.custom.fails[SnapshotFromData] = Refused("n1: there is no room")
     monkeypatch.setattr(old_keys, "read_from_host", lambda *args: old)
     monkeypatch.setattr(ClusterSpec, "knows_certificates", False)
     with pytest.raises(Refused, match=reason):

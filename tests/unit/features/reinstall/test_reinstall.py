@@ -1,8 +1,8 @@
 """`deploy --replace` on the simulator.
 
-Three hosts have an etcd that somebody else has installed, and that has never had a leader. `world.old` has that etcd by
-host. `terminal.run` runs a command line and types the cluster's name if asked; `terminal.must` also asserts that it
-succeeds. `terminal.at_step` is called before and after each step, with a title such as "before n3: stop …".
+Three hosts have an etcd that somebody else has installed, and that has never had a leader. `world.reinstall.old` has that
+etcd by host. `terminal.run` runs a command line and types the cluster's name if asked; `terminal.must` also asserts that
+it succeeds. `terminal.at_step` is called before and after each step, with a title such as "before n3: stop …".
 """
 
 from dataclasses import replace
@@ -12,7 +12,8 @@ import pytest
 from etcdctl_remote.errors import Failed
 from tests import exit_codes
 from tests.simulation.endings import commands_in
-from tests.simulation.reinstall import OldInstallation, failed_site
+from tests.simulation.parts.reinstall import OldInstallation
+from tests.simulation.reinstall import failed_site
 from tests.simulation.terminal import TYPED
 
 REPLACE = "deploy --replace"
@@ -26,8 +27,8 @@ def terminal(tmp_path, monkeypatch):
 def assert_replaced(terminal):
     world = terminal.world
     assert world.has_quorum()
-    assert len(world.old) == 3
-    for old in world.old.values():
+    assert len(world.reinstall.old) == 3
+    for old in world.reinstall.old.values():
         assert not old.running
         assert not old.has_unit
         assert len(old.aside) == 1  # its data was moved aside
@@ -37,7 +38,7 @@ def assert_replaced(terminal):
 def give_key(world, name):
     """Give a host's old etcd a key, so that it counts as used."""
     # `birth=1` means that it has had a leader.
-    world.old[name].data = replace(world.old[name].data, birth=1, keys=("late",))
+    world.reinstall.old[name].data = replace(world.reinstall.old[name].data, birth=1, keys=("late",))
 
 
 def test_the_refusal_of_a_plain_deploy_leads_to_a_cluster_once_the_name_is_typed(terminal):
@@ -76,7 +77,7 @@ def test_one_key_on_one_host_is_refused_before_any_member_stops(terminal):
     [({"unmounted": "/var/lib"}, "/var/lib is not mounted"), ({"is_hidden": True}, "cannot be read")],
 )
 def test_data_that_cannot_be_seen_is_not_taken_for_unused(terminal, change, reason):
-    terminal.world.old["n2"] = replace(terminal.world.old["n2"], **change)
+    terminal.world.reinstall.old["n2"] = replace(terminal.world.reinstall.old["n2"], **change)
     assert reason in terminal.run(f"{REPLACE} -o json").json()["hosts"]["n2"]
     assert terminal.world.done == []
 
@@ -91,7 +92,7 @@ def test_data_that_cannot_be_seen_is_not_taken_for_unused(terminal, change, reas
 )
 def test_members_that_are_not_found_must_not_have_been_able_to_write(terminal, unseen, birth, code):
     """The hosts in `unseen` have no etcd, although n1 lists them. `birth` is 1 if n1 has ever had a leader, and else 0."""
-    old = terminal.world.old
+    old = terminal.world.reinstall.old
     old["n1"].data = replace(old["n1"].data, birth=birth)
     old.update({name: OldInstallation(None, running=False, has_unit=False) for name in unseen})
     assert terminal.run(REPLACE).code == code
@@ -104,16 +105,16 @@ def test_a_stop_that_fails_on_one_host_starts_the_others_again(terminal):
 
     terminal.at_step = fail
     assert "started again" in terminal.run(REPLACE).err
-    assert all(old.running for old in terminal.world.old.values())
+    assert all(old.running for old in terminal.world.reinstall.old.values())
 
 
 def test_a_key_that_arrives_before_the_stop_starts_the_units_that_ran(terminal):
     world = terminal.world
-    world.old["n1"].running = False
+    world.reinstall.old["n1"].running = False
     terminal.at_step = lambda title: give_key(world, "n3") if title.startswith("before n3: stop") else None
     assert terminal.run(f"{REPLACE} -o json").json()["error_code"] == "not-replaceable"
-    assert [old.running for old in world.old.values()] == [False, True, True]
-    assert all(old.has_unit and old.aside == [] for old in world.old.values())
+    assert [old.running for old in world.reinstall.old.values()] == [False, True, True]
+    assert all(old.has_unit and old.aside == [] for old in world.reinstall.old.values())
 
 
 def test_nothing_is_moved_under_a_unit_that_was_started_again(terminal):
@@ -121,11 +122,11 @@ def test_nothing_is_moved_under_a_unit_that_was_started_again(terminal):
 
     def start_again(title):
         if title.startswith("after n3: stop"):
-            world.old["n1"].running = True
+            world.reinstall.old["n1"].running = True
 
     terminal.at_step = start_again
     assert "etcd runs again on n1" in terminal.run(REPLACE).err
-    assert not any(old.aside for old in world.old.values())
+    assert not any(old.aside for old in world.reinstall.old.values())
 
 
 def test_replace_is_a_plain_deploy_on_a_cluster_of_ours(terminal):

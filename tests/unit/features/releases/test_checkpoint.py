@@ -27,7 +27,6 @@ from tests.unit.features.releases.upgrades import (
     NEWEST,
     assert_runs_release,
     hosts_with_step,
-    release_world,
     restart_count,
     upgrade,
 )
@@ -35,13 +34,13 @@ from tests.unit.features.releases.upgrades import (
 
 def test_a_checkpoint_that_fails_leaves_no_downgrade(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.6.18")
-    release_world(deployment).skips_snapshots = True  # members write no snapshot of their log
+    deployment.world.releases.skips_snapshots = True  # members write no snapshot of their log
     with pytest.raises(CommandFailed, match="no snapshot within 15 s"):
         upgrade(deployment, EARLY)
-    assert release_world(deployment).downgrade == ""
+    assert deployment.world.releases.downgrade == ""
     assert restart_count(deployment) == 0
 
-    release_world(deployment).skips_snapshots = False
+    deployment.world.releases.skips_snapshots = False
     upgrade(deployment, EARLY)
     assert_runs_release(deployment, EARLY)
 
@@ -80,7 +79,7 @@ def test_without_a_checkpoint_an_early_3_7_would_not_start(
     with pytest.raises(Failed, match=r"was rolled back to 3\.6\.18"):
         upgrade(deployment, EARLY)
     # An entry of `ends` reads "NODE VERSION: REASON". The node is cut off.
-    assert [end.partition(" ")[2] for end in release_world(deployment).ends] == [
+    assert [end.partition(" ")[2] for end in deployment.world.releases.ends] == [
         "3.7.3: unmarshal should never fail"
     ]
 
@@ -92,7 +91,7 @@ def test_only_an_early_3_7_gets_a_checkpoint(
     deployment = deploy_release("3.5.37")
     upgrade(deployment, target)
     assert len(hosts_with_step(deployment, "start a downgrade to 3.5")) == checkpoints
-    assert release_world(deployment).ends == []
+    assert deployment.world.releases.ends == []
     assert_runs_release(deployment, target)
 
 
@@ -115,7 +114,7 @@ def test_going_back_to_an_early_3_7_makes_the_skipped_checkpoint_once(
     back_to_early(deployment, pause=True)
     back_to_early(deployment)
     assert len(hosts_with_step(deployment, "start a downgrade to 3.6")) == 1
-    assert release_world(deployment).ends == []
+    assert deployment.world.releases.ends == []
     assert_runs_release(deployment, EARLY)
 
 

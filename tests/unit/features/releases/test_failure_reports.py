@@ -1,7 +1,7 @@
 """An upgrade or downgrade that fails halfway says which release each node runs, and how to continue.
 
 `deploy_release` gives a simulated cluster of that version. `NEW` is 3.6.18. Members restart in the
-order n2, n3, n1, because n1 leads. `world._do` applies a step, so tests wrap it to cause faults.
+order n2, n3, n1, because n1 leads. `world.do` applies a step, so tests wrap it to cause faults.
 """
 
 from dataclasses import replace
@@ -17,7 +17,6 @@ from tests.unit.features.releases.upgrades import (
     assert_runs_release,
     downgrade,
     linked_program,
-    release_world,
     restart_count,
     upgrade,
 )
@@ -32,15 +31,15 @@ def move_to_3_6(deployment: Deployment, task: str) -> None:
 
 def crash_during_run(deployment: Deployment, node: str, after_restart_of: str) -> None:
     """Make one node's etcd crash for good once another has restarted."""
-    world = release_world(deployment)
-    original = world._do
+    world = deployment.world
+    original = world.do
 
     def do(step: object) -> None:
         original(step)  # type: ignore[arg-type]
         if isinstance(step, RestartEtcd) and step.host == after_restart_of:
             world.stop(node)
 
-    world._do = do  # type: ignore[method-assign]
+    world.do = do  # type: ignore[method-assign]
 
 
 @pytest.mark.parametrize("task", ["upgrade", "downgrade"])
@@ -51,8 +50,8 @@ def test_member_dying_between_restarts_fails_with_each_nodes_version(
     crash_during_run(deployment, "n3", after_restart_of="n2")
     with pytest.raises(Failed) as error:
         move_to_3_6(deployment, task)
-    world = release_world(deployment)
-    old = str(world.runs["n3"])
+    world = deployment.world
+    old = str(world.releases.runs["n3"])
     assert not isinstance(error.value, Refused)
     assert "etcd 3.6.18 on n2" in error.value.message
     assert f"etcd {old} on n1 n3" in error.value.message
@@ -60,7 +59,7 @@ def test_member_dying_between_restarts_fails_with_each_nodes_version(
     assert "`start`" in error.value.hint
     assert f"v{old}/" in linked_program(deployment, "n3")
 
-    del world._do  # ends the crashes
+    del world.do  # ends the crashes
     world.start("n3")
     move_to_3_6(deployment, task)
     assert_runs_release(deployment, NEW)
@@ -70,7 +69,7 @@ def test_member_dying_between_restarts_fails_with_each_nodes_version(
 def test_run_fails_if_its_changes_keep_being_reverted(deploy_release: DeploymentFactory, task: str) -> None:
     """Something keeps reverting a directory. The run must not loop for ever while it holds the lock."""
     deployment = deploy_release("3.5.37" if task == "upgrade" else "3.7.5")
-    world = release_world(deployment)
+    world = deployment.world
     original = world.settle
 
     def settle() -> None:
@@ -88,15 +87,15 @@ def test_run_fails_if_its_changes_keep_being_reverted(deploy_release: Deployment
 
 def fail_step(deployment: Deployment, node: str, kind: type, problem: Problem) -> None:
     """One kind of step fails on one node."""
-    world = release_world(deployment)
-    original = world._do
+    world = deployment.world
+    original = world.do
 
     def do(step: object) -> None:
         if isinstance(step, kind) and step.host == node:  # type: ignore[attr-defined]
             raise problem
         original(step)  # type: ignore[arg-type]
 
-    world._do = do  # type: ignore[method-assign]
+    world.do = do  # type: ignore[method-assign]
 
 
 def test_failed_command_reports_each_nodes_version_and_how_to_continue(
@@ -119,15 +118,15 @@ def test_host_lost_between_restarts_is_reported_with_the_current_state(
     deploy_release: DeploymentFactory,
 ) -> None:
     deployment = deploy_release("3.5.37")
-    world = release_world(deployment)
-    original = world._do
+    world = deployment.world
+    original = world.do
 
     def do(step: object) -> None:
         original(step)  # type: ignore[arg-type]
         if isinstance(step, RestartEtcd):
             deployment.lose("n3")
 
-    world._do = do  # type: ignore[method-assign]
+    world.do = do  # type: ignore[method-assign]
     with pytest.raises(Unreachable) as caught:
         upgrade(deployment, NEW)
     assert caught.value.message == (

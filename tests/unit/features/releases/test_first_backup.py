@@ -18,7 +18,7 @@ from etcdctl_remote.observed.data.v2_store import V2Key
 from tests.simulation.deployment import Deployment
 from tests.simulation.releases import fake_backup, reload_inventory
 
-from .upgrades import NEW, assert_runs_release, downgrade, kill_after_step, release_world, upgrade
+from .upgrades import NEW, assert_runs_release, downgrade, kill_after_step, upgrade
 
 V2_KEY = V2Key("/app", "v2-value", 7, None)
 
@@ -37,7 +37,7 @@ def install_by_hand(deployment: Deployment, node: str, version: str) -> None:
     """Put another release on a node, as an operator would by hand."""
     for machine in deployment.world.machines.values():
         machine.releases.add(version)
-    release_world(deployment).runs[node] = Version.parse(version)
+    deployment.world.releases.runs[node] = Version.parse(version)
     link = deployment.world.machines[node].paths["/usr/local/bin/etcd"]
     deployment.world.machines[node].paths["/usr/local/bin/etcd"] = replace(
         link, target=f"/opt/etcd/v{version}/etcd"
@@ -49,19 +49,19 @@ def test_a_member_that_was_patched_by_hand_is_no_half_done_change(deploy_release
     fake_backup(deployment.session(), [default_location(deployment)], tmp_path, BackupRequest())  # as cron's
     install_by_hand(deployment, "n2", "3.5.17")
     upgrade(deployment, Version(3, 5, 37))
-    assert len(release_world(deployment).backups) == 2
+    assert len(deployment.world.releases.backups) == 2
 
 
 def test_a_paused_upgrade_takes_no_second_backup_unless_the_first_is_old(deploy_release, monkeypatch):
     deployment = deploy_release("3.5.37")
     upgrade(deployment, NEW, pause=True)
     plan = upgrade(deployment, NEW, pause=True)
-    (name,) = release_world(deployment).backups
+    (name,) = deployment.world.releases.backups
     assert f"the change of version has begun, and {name} is its backup" in plan.note_texts
 
     monkeypatch.setattr(first_backup, "RECENT", timedelta(0))
     upgrade(deployment, NEW)
-    assert len(release_world(deployment).backups) == 2
+    assert len(deployment.world.releases.backups) == 2
 
 
 def test_a_killed_downgrade_takes_no_second_backup_without_the_journal(deploy_release):
@@ -69,7 +69,7 @@ def test_a_killed_downgrade_takes_no_second_backup_without_the_journal(deploy_re
     kill_after_step(deployment, "n2", lambda: downgrade(deployment, "3.6"))
     deployment.cluster.source.with_suffix(".journal.jsonl").unlink(missing_ok=True)
     downgrade(deployment, "3.6")
-    assert len(release_world(deployment).backups) == 1
+    assert len(deployment.world.releases.backups) == 1
 
 
 @pytest.mark.parametrize("pki", [b"", b"the store"])

@@ -1,12 +1,12 @@
 """After an interrupted upgrade or downgrade, every member serves again, and a rerun continues.
 
-`world.broken` has pairs of a node and a release that exits at once on that node.
+`world.releases.broken` has pairs of a node and a release that exits at once on that node.
 
 `deploy_release` gives a simulated cluster of that version. `OLD` is 3.5.37, `NEW` 3.6.18 and `NEWEST` 3.7.5, the default
-target of `upgrade`. With `pause=True`, an upgrade stops after one member. Members restart in the order n2, n3, n1,
-because n1 leads. `kill_after_step` kills a run right after it has restarted that node, or done another given kind of
-step. `world.runs` has the release of each member's process, and `linked_program` the path of the one that it would start
-next.
+target of `upgrade`. With `pause=True`, an upgrade stops after one member. Members restart in the order n2, n3, n1, because
+n1 leads. `kill_after_step` kills a run right after it has restarted that node, or done another given kind of step.
+`world.releases.runs` has the release of each member's process, and `linked_program` the path of the one that it would
+start next.
 """
 
 import pytest
@@ -31,7 +31,6 @@ from tests.unit.features.releases.upgrades import (
     hosts_with_step,
     kill_after_step,
     linked_program,
-    release_world,
     upgrade,
 )
 
@@ -41,8 +40,8 @@ def test_member_left_down_by_a_killed_run_blocks_reruns_until_fixed(
     deploy_release: DeploymentFactory, node: str
 ) -> None:
     deployment = deploy_release("3.5.37")
-    world = release_world(deployment)
-    world.broken = {(node, "3.6.18")}
+    world = deployment.world
+    world.releases.broken = {(node, "3.6.18")}
     kill_after_step(deployment, node, lambda: upgrade(deployment, NEW))
     world.done.clear()
     for run in (lambda: upgrade(deployment, NEW), lambda: downgrade(deployment, "3.5")):
@@ -51,7 +50,7 @@ def test_member_left_down_by_a_killed_run_blocks_reruns_until_fixed(
         assert f"`replace-node --name {node}`" in error.value.hint
     assert world.done == []  # no step has run
 
-    world.broken = set()
+    world.releases.broken = set()
     world.start(node)
     upgrade(deployment, NEW)
     assert_runs_release(deployment, NEW)
@@ -60,8 +59,8 @@ def test_member_left_down_by_a_killed_run_blocks_reruns_until_fixed(
 def test_last_member_is_rolled_back_instead_of_replaced(deploy_release: DeploymentFactory) -> None:
     """Removing n1 would raise the cluster version for good, and its host would get the failing release again."""
     deployment = deploy_release("3.5.37")
-    world = release_world(deployment)
-    world.broken = {("n1", "3.6.18")}
+    world = deployment.world
+    world.releases.broken = {("n1", "3.6.18")}
     kill_after_step(deployment, "n1", lambda: upgrade(deployment, NEW))
     with pytest.raises(Failed, match=r"n1 was rolled back to 3\.5\.37 and is healthy\. It did not come back"):
         upgrade(deployment, NEW)
@@ -75,10 +74,10 @@ def test_the_last_member_is_replaced_if_the_old_release_cannot_help(
 ) -> None:
     """n1 also fails with the old release, or the cluster version has risen already."""
     deployment = deploy_release("3.5.37")
-    world = release_world(deployment)
-    world.broken = {("n1", "3.6.18"), ("n1", "3.5.37")}
+    world = deployment.world
+    world.releases.broken = {("n1", "3.6.18"), ("n1", "3.5.37")}
     kill_after_step(deployment, "n1", lambda: upgrade(deployment, NEW))
-    world.agreed = NEW.minor_version if risen else OLD.minor_version  # the cluster version
+    world.releases.agreed = NEW.minor_version if risen else OLD.minor_version  # the cluster version
     with pytest.raises(Refused if risen else Failed) as error:
         upgrade(deployment, NEW)
     assert "`replace-node --name n1`" in error.value.hint
@@ -87,11 +86,11 @@ def test_the_last_member_is_replaced_if_the_old_release_cannot_help(
 def test_release_that_cost_the_quorum_is_rolled_back(deploy_release: DeploymentFactory) -> None:
     """The release fails on two of three members after their restarts, so `replace-node` would be refused."""
     deployment = deploy_release("3.5.37")
-    world = release_world(deployment)
+    world = deployment.world
     for _ in range(2):
         upgrade(deployment, NEW, pause=True)
     for name in ("n2", "n3"):
-        world.broken.add((name, str(NEW)))
+        world.releases.broken.add((name, str(NEW)))
         world.stop(name)
         world.start(name)
     assert not world.has_quorum()
@@ -105,8 +104,8 @@ def test_rerun_rolls_back_a_failed_member_if_there_is_no_quorum(
     deploy_release: DeploymentFactory, size: int, node: str
 ) -> None:
     deployment = deploy_release("3.5.37", size=size)
-    world = release_world(deployment)
-    world.broken = {(node, "3.6.18")}
+    world = deployment.world
+    world.releases.broken = {(node, "3.6.18")}
     kill_after_step(deployment, node, lambda: upgrade(deployment, NEW))
     assert not world.machines[node].ready
     dry_run = upgrade(deployment, NEW, dry_run=True)
@@ -117,9 +116,9 @@ def test_rerun_rolls_back_a_failed_member_if_there_is_no_quorum(
         upgrade(deployment, NEW)
     assert all(machine.ready for machine in world.machines.values())
 
-    world.broken = set()
+    world.releases.broken = set()
     upgrade(deployment, NEW)
-    assert set(world.runs.values()) == {NEW}
+    assert set(world.releases.runs.values()) == {NEW}
 
 
 @pytest.mark.parametrize("size", [1, 3])
@@ -128,7 +127,7 @@ def test_member_that_was_only_stopped_is_not_rolled_back(
 ) -> None:
     """The cluster version may have risen since, and no member runs that could tell."""
     deployment = deploy_release("3.5.37", size=size)
-    world = release_world(deployment)
+    world = deployment.world
     kill_after_step(deployment, "n1", lambda: upgrade(deployment, NEW))
     for name in world.machines:
         world.stop(name)
@@ -139,7 +138,7 @@ def test_member_that_was_only_stopped_is_not_rolled_back(
     for name in world.machines:
         world.start(name)
     upgrade(deployment, NEW)
-    assert set(world.runs.values()) == {NEW}
+    assert set(world.releases.runs.values()) == {NEW}
 
 
 def test_member_that_fails_with_both_releases_keeps_the_new_release(
@@ -147,8 +146,8 @@ def test_member_that_fails_with_both_releases_keeps_the_new_release(
 ) -> None:
     """For example, the only member's disk is full. The old minor version would refuse its data for ever."""
     deployment = deploy_release("3.5.37", size=1)
-    world = release_world(deployment)
-    world.broken = {("n1", "3.6.18"), ("n1", "3.5.37")}
+    world = deployment.world
+    world.releases.broken = {("n1", "3.6.18"), ("n1", "3.5.37")}
     kill_after_step(deployment, "n1", lambda: upgrade(deployment, NEW))
     with pytest.raises(
         Failed, match=r"n1 did not come back with etcd 3\.6\.18: .*; the rollback to 3\.5\.37 failed too: "
@@ -156,10 +155,10 @@ def test_member_that_fails_with_both_releases_keeps_the_new_release(
         upgrade(deployment, NEW)
     assert "v3.6.18/" in linked_program(deployment, "n1")
 
-    world.broken = set()
+    world.releases.broken = set()
     world.start("n1")
     upgrade(deployment, NEW)
-    assert set(world.runs.values()) == {NEW}
+    assert set(world.releases.runs.values()) == {NEW}
 
 
 @pytest.mark.parametrize(("size", "node"), [(2, "n2"), (3, "n2"), (3, "n1")])
@@ -169,17 +168,17 @@ def test_rerun_of_a_killed_downgrade_rolls_back_the_failed_member(
 ) -> None:
     """etcd accepts no new member during a downgrade. `n1` restarts last, and members of 3.5 do not report the downgrade."""
     deployment = deploy_release(start, size=size)
-    world = release_world(deployment)
-    world.broken = {(node, str(older))}
+    world = deployment.world
+    world.releases.broken = {(node, str(older))}
     kill_after_step(deployment, node, lambda: downgrade(deployment, older.minor_version))
     with pytest.raises(
         Failed, match=rf"{node} was rolled back to {start} and is healthy\. It did not come back"
     ):
         downgrade(deployment, older.minor_version)
 
-    world.broken = set()
+    world.releases.broken = set()
     downgrade(deployment, older.minor_version)
-    assert (set(world.runs.values()), world.downgrade) == ({older}, "")
+    assert (set(world.releases.runs.values()), world.releases.downgrade) == ({older}, "")
 
 
 @pytest.mark.parametrize(("start", "target"), [("3.7.5", "3.7.5"), ("3.6.18", "3.6.18")])
@@ -190,7 +189,7 @@ def test_downgrade_that_restarted_no_member_can_be_cancelled(
     # From 3.7 the downgrade is a real one. From 3.6 it is the checkpoint of an upgrade.
     run = (lambda: downgrade(deployment, "3.6")) if start == "3.7.5" else (lambda: upgrade(deployment, EARLY))
     kill_after_step(deployment, "n1", run, EnableDowngrade)
-    assert release_world(deployment).downgrade
+    assert deployment.world.releases.downgrade
 
     # `versions` and `deploy` both name the command that cancels it.
     (advice,) = [line for line in look_up_versions(deployment.session()).advice if "in progress" in line]
@@ -230,7 +229,7 @@ def test_deploy_works_during_a_checkpoint_and_reports_the_downgrade(
     kill_after_step(deployment, "n1", lambda: upgrade(deployment, EARLY), EnableDowngrade)
     source = deployment.cluster.source
     source.write_text(source.read_text().replace("settings: {}", "settings: {snapshot-count: 5000}"))
-    release_world(deployment).stop("n2")
+    deployment.world.stop("n2")
     before = deployment.starts()
     plan = reload_inventory(deployment).deploy()
     assert any("a downgrade to 3.5 is in progress" in note for note in plan.note_texts)
@@ -288,7 +287,7 @@ def test_cancelling_a_downgrade_needs_no_peer_link_check(
     deployment = deploy_release("3.6.18")
     kill_after_step(deployment, "n1", lambda: upgrade(deployment, EARLY), EnableDowngrade)
     upgrade(deployment, NEW)
-    assert release_world(deployment).downgrade == ""
+    assert deployment.world.releases.downgrade == ""
     upgrade(deployment)
     # Of the three runs, the killed one and the last one test all links. The second only cancels the downgrade.
     assert checked_nodes == [{"n1", "n2", "n3"}] * 2, "the second of three runs checks nothing"

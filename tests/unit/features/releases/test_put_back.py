@@ -2,8 +2,8 @@
 
 `deploy_release` gives a simulated cluster of that version. `OLD` is 3.5.37 and `NEW` 3.6.18. Members restart in the order
 n2, n3, n1, because n1 leads. `kill_after_step` kills a run right after it has restarted that node, or done another given
-kind of step. `world.runs` has the release of each member's process, and `linked_program` the path of the one that it
-would start next. `world.broken` has pairs of a node and a release that exits at once there.
+kind of step. `world.releases.runs` has the release of each member's process, and `linked_program` the path of the one that
+it would start next. `world.releases.broken` has pairs of a node and a release that exits at once there.
 """
 
 import hashlib
@@ -27,7 +27,6 @@ from tests.unit.features.releases.upgrades import (
     hosts_with_step,
     kill_after_step,
     linked_program,
-    release_world,
     upgrade,
 )
 
@@ -47,7 +46,7 @@ def add_fatal_setting(deployment: Deployment, node: str) -> None:
     """Give one node a setting with which its etcd exits at once."""
     address = f"{node}: 10.0.0.{node[1:]}"
     edit(deployment, address, f"{node}: {{address: 10.0.0.{node[1:]}, settings: {{{FATAL_SETTING}}}}}")
-    release_world(deployment).fatal_flag = f"--{FATAL_SETTING.replace(': ', '=')}"  # as in the unit
+    deployment.world.releases.fatal_flag = f"--{FATAL_SETTING.replace(': ', '=')}"  # as in the unit
 
 
 @pytest.mark.parametrize("node", ["n2", "n3", "n1"])
@@ -84,7 +83,7 @@ def test_corrected_inventory_revives_the_failed_member_of_two(
     with pytest.raises(Failed, match=r"was rolled back to 3\.5\.37 and is healthy"):
         run()  # this run only revives n2
     run()
-    assert set(release_world(deployment).runs.values()) == {NEW if task == "upgrade" else OLD}
+    assert set(deployment.world.releases.runs.values()) == {NEW if task == "upgrade" else OLD}
 
 
 @pytest.mark.parametrize("target", [OLD, NEW], ids=str)
@@ -93,10 +92,10 @@ def test_rollback_does_not_install_a_newer_version_from_the_inventory(
 ) -> None:
     """That version would start without the intermediate release, the checks and the snapshot that must come first."""
     deployment = deploy_release("3.5.16", size=1)
-    world = release_world(deployment)
+    world = deployment.world
     world.machines["n1"].releases.add(str(NEW))
     edit(deployment, "3.5.16", str(NEW))
-    world.broken = {("n1", "3.5.16")}  # this release exits at once on that node
+    world.releases.broken = {("n1", "3.5.16")}  # this release exits at once on that node
     world.stop("n1")
     world.start("n1")
     with pytest.raises(Refused, match="not every member"):
@@ -121,15 +120,15 @@ def test_upgrade_is_refused_and_writes_nothing_if_a_member_is_stopped(
 
 def crash_after_version_rises(deployment: Deployment) -> None:
     """Make the only member start with the new minor version, raise the cluster version, and crash unobserved."""
-    world = release_world(deployment)
+    world = deployment.world
     real_start = world.start
 
     def start(name: str) -> None:
         real_start(name)
-        if world.runs[name] == NEW:
-            world.agreed = NEW.minor_version  # the cluster version
+        if world.releases.runs[name] == NEW:
+            world.releases.agreed = NEW.minor_version  # the cluster version
             world.start = real_start  # type: ignore[method-assign]
-            world.broken = {(name, str(NEW))}
+            world.releases.broken = {(name, str(NEW))}
             world.stop(name)
             real_start(name)
 
@@ -146,11 +145,11 @@ def test_single_member_keeps_the_new_release_once_its_version_rose(deploy_releas
     assert "`logs --node n1`" in error.value.hint
     assert "v3.6.18/" in linked_program(deployment, "n1")
 
-    release_world(deployment).broken = set()
+    deployment.world.releases.broken = set()
     with pytest.raises(Failed, match=r"it is now healthy on 3\.6\.18"):
         upgrade(deployment, NEW)
     upgrade(deployment, NEW)
-    assert set(release_world(deployment).runs.values()) == {NEW}
+    assert set(deployment.world.releases.runs.values()) == {NEW}
 
 
 def downgrade_patch(deployment: Deployment, version: Version) -> None:
@@ -169,8 +168,8 @@ def test_killed_patch_downgrade_is_rolled_back_to_the_inventory_version(
 ) -> None:
     deployment = deploy_release("3.6.18", size=size)
     older = Version(3, 6, 13)
-    world = release_world(deployment)
-    world.broken = {("n1", "3.6.13")}
+    world = deployment.world
+    world.releases.broken = {("n1", "3.6.13")}
     kill_after_step(deployment, "n1", lambda: downgrade_patch(deployment, older))
     if ahead:  # the inventory names the target version already
         edit(deployment, "3.6.18", "3.6.13")
@@ -184,9 +183,9 @@ def test_killed_patch_downgrade_is_rolled_back_to_the_inventory_version(
         downgrade_patch(deployment, older)
     assert world.machines["n1"].ready
 
-    world.broken = set()
+    world.releases.broken = set()
     downgrade_patch(deployment, older)
-    assert set(world.runs.values()) == {older}
+    assert set(world.releases.runs.values()) == {older}
 
 
 def test_member_failing_after_a_finished_upgrade_is_not_rolled_back(
@@ -194,34 +193,34 @@ def test_member_failing_after_a_finished_upgrade_is_not_rolled_back(
 ) -> None:
     deployment = deploy_release("3.5.32")
     upgrade(deployment, OLD)
-    world = release_world(deployment)
-    world.broken = {("n2", str(OLD))}
+    world = deployment.world
+    world.releases.broken = {("n2", str(OLD))}
     world.stop("n2")
     world.start("n2")
     with pytest.raises(Refused, match="not every member"):
         upgrade(deployment, NEW)
-    assert world.runs["n2"] == OLD
+    assert world.releases.runs["n2"] == OLD
 
-    world.broken = set()
+    world.releases.broken = set()
     world.start("n2")
-    backup_count = len(world.backups)
+    backup_count = len(world.releases.backups)
     upgrade(deployment, NEW)
-    assert len(world.backups) == backup_count + 1
+    assert len(world.releases.backups) == backup_count + 1
     assert_runs_release(deployment, NEW)
 
 
 def test_rollback_does_not_restore_a_hand_edited_untried_unit(deploy_release: DeploymentFactory) -> None:
     """The unit was edited by hand without a restart. It looks like the one that ran, but has a flag that was never tried."""
     deployment = deploy_release("3.5.37")
-    world = release_world(deployment)
+    world = deployment.world
     unit = world.machines["n2"].paths[Layout.UNIT]
     edited = (unit.text or "").replace("  --name=n2", "  --name=n2 \\\n  --max-concurrent-streams=7")
     assert edited != unit.text
     world.machines["n2"].paths[Layout.UNIT] = replace(
         unit, text=edited, sha256=hashlib.sha256(edited.encode()).hexdigest()
     )
-    world.broken = {("n2", str(NEW))}
-    world.fatal_flag = "--max-concurrent-streams=7"
+    world.releases.broken = {("n2", str(NEW))}
+    world.releases.fatal_flag = "--max-concurrent-streams=7"
     with pytest.raises(Failed, match=r"n2 was rolled back to 3\.5\.37 and is healthy\. It did not come back"):
         upgrade(deployment, NEW)
     assert world.machines["n2"].ready
@@ -239,8 +238,8 @@ def test_host_going_down_during_its_restart_fails_and_a_rerun_finishes(
 ) -> None:
     """`halting` is the shutdown that n2 reports. If it reports one, the task does not try a rollback there."""
     deployment = deploy_release("3.5.37")
-    world = release_world(deployment)
-    do = world._do
+    world = deployment.world
+    do = world.do
     observe = world.observe
     observations = []
 
@@ -260,13 +259,13 @@ def test_host_going_down_during_its_restart_fails_and_a_rerun_finishes(
             raise Failed("n2: the transaction is destructive")
         do(step)
 
-    world._do = fail_restart
+    world.do = fail_restart
     with pytest.raises(Failed, match="the transaction is destructive"):
         upgrade(deployment, NEW)
     assert any("rolling it back" in line for line in deployment.messages) != bool(halting)
 
     # The host is back.
-    world._do = do
+    world.do = do
     world.observe = observe
     world.start("n2")
     upgrade(deployment, NEW)
@@ -276,7 +275,7 @@ def test_host_going_down_during_its_restart_fails_and_a_rerun_finishes(
 def strand_in_downgrade(deploy_release: DeploymentFactory) -> Deployment:
     """Kill a downgrade that has left n2 on a release which does not start there."""
     deployment = deploy_release("3.6.18")
-    release_world(deployment).broken = {("n2", "3.5.37")}
+    deployment.world.releases.broken = {("n2", "3.5.37")}
     kill_after_step(deployment, "n2", lambda: downgrade(deployment, "3.5"))
     return deployment
 
@@ -287,8 +286,8 @@ def test_a_member_that_systemd_brings_back_with_its_former_release_is_rolled_bac
 ) -> None:
     """The safety check then refuses our own restart, which was planned for a member that is down."""
     deployment = strand_in_downgrade(deploy_release)
-    world = release_world(deployment)
-    do = world._do
+    world = deployment.world
+    do = world.do
 
     def do_and_retry(step):
         do(step)
@@ -296,13 +295,13 @@ def test_a_member_that_systemd_brings_back_with_its_former_release_is_rolled_bac
             world.start("n2")
             world.settle()
 
-    world._do = do_and_retry
+    world.do = do_and_retry
     with pytest.raises(Failed, match=r"n2 was rolled back to 3\.6\.18 and is healthy"):
         downgrade(deployment, "3.5")
     assert world.machines["n2"].ready
 
-    world._do = do
-    world.broken = set()
+    world.do = do
+    world.releases.broken = set()
     downgrade(deployment, "3.5")
     assert_runs_release(deployment, OLD)
 
@@ -311,18 +310,18 @@ def test_a_member_that_serves_after_a_failed_rollback_does_not_get_the_bad_relea
     deploy_release: DeploymentFactory,
 ) -> None:
     deployment = strand_in_downgrade(deploy_release)
-    world = release_world(deployment)
-    do = world._do
+    world = deployment.world
+    do = world.do
 
     def retry_and_fail_once(step):
         if isinstance(step, InstallUnit):
-            world._do = do
+            world.do = do
             world.start("n2")
             world.settle()
             raise Failed("n2: systemd did not answer")
         do(step)
 
-    world._do = retry_and_fail_once
+    world.do = retry_and_fail_once
     with pytest.raises(Failed, match="systemd did not answer"):
         downgrade(deployment, "3.5")
     assert world.machines["n2"].ready
@@ -333,18 +332,18 @@ def test_a_member_that_serves_after_a_failed_rollback_does_not_get_the_bad_relea
 def test_a_member_that_comes_up_late_with_the_new_release_keeps_it(deploy_release, size):
     """It is the last one, so the cluster version rises, and the old release would never start again."""
     deployment = deploy_release("3.5.37", size=size)
-    world = release_world(deployment)
-    world.broken = {("n1", str(NEW))}
-    do = world._do
+    world = deployment.world
+    world.releases.broken = {("n1", str(NEW))}
+    do = world.do
 
     def retry_and_do(step):
-        if isinstance(step, WriteFiles) and world.machines["n1"].failed and world.broken:
-            world.broken = set()
+        if isinstance(step, WriteFiles) and world.machines["n1"].failed and world.releases.broken:
+            world.releases.broken = set()
             world.start("n1")
             world.settle()
         do(step)
 
-    world._do = retry_and_do
+    world.do = retry_and_do
     with pytest.raises(Failed, match=r"n1 came back late with etcd 3\.6\.18, and is healthy"):
         upgrade(deployment, NEW)
     assert world.machines["n1"].ready
@@ -357,9 +356,9 @@ def test_a_member_that_comes_up_late_with_the_new_release_keeps_it(deploy_releas
 
 def test_a_rollback_that_fails_but_leaves_a_serving_member_advises_no_replacement(deploy_release):
     deployment = deploy_release("3.5.37")
-    world = release_world(deployment)
-    world.broken = {("n2", str(NEW))}
-    do = world._do
+    world = deployment.world
+    world.releases.broken = {("n2", str(NEW))}
+    do = world.do
 
     def do_and_lose_the_answer(step):
         was_down = world.machines["n2"].failed
@@ -368,7 +367,7 @@ def test_a_rollback_that_fails_but_leaves_a_serving_member_advises_no_replacemen
         if was_down and world.machines["n2"].ready:
             raise Failed("n2: systemd did not answer")
 
-    world._do = do_and_lose_the_answer
+    world.do = do_and_lose_the_answer
     with pytest.raises(Failed, match=r"did not answer; it is now healthy on 3\.5\.37") as caught:
         upgrade(deployment, NEW)
     assert "replace-node" not in caught.value.hint
@@ -376,17 +375,17 @@ def test_a_rollback_that_fails_but_leaves_a_serving_member_advises_no_replacemen
 
 def test_a_member_that_crashes_before_it_has_the_new_release_is_not_rolled_back(deploy_release):
     deployment = deploy_release("3.5.37")
-    world = release_world(deployment)
-    do = world._do
+    world = deployment.world
+    do = world.do
 
     def crash_at_first_write(step):
         if isinstance(step, WriteFiles) and step.host == "n2":
-            world._do = do
+            world.do = do
             world.stop("n2")
             raise Failed("n2: the disk is full")
         do(step)
 
-    world._do = crash_at_first_write
+    world.do = crash_at_first_write
     with pytest.raises(Failed, match="the disk is full") as caught:
         upgrade(deployment, NEW)
     assert "rolled back" not in caught.value.message

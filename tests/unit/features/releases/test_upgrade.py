@@ -27,7 +27,6 @@ from tests.unit.features.releases.upgrades import (
     assert_runs_release,
     downgrade,
     hosts_with_step,
-    release_world,
     restart_count,
     upgrade,
 )
@@ -46,8 +45,8 @@ def test_one_run_upgrades_through_all_intermediate_versions(
     assert len(deployment.shown) == 1, "asked once"
     assert restart_count(deployment) == 3 * releases_on_path  # three members
     assert len(deployment.world.done) == plan.changes + 1  # the backup
-    assert len(release_world(deployment).backups) == 1
-    assert release_world(deployment).ends == []  # no process exited right after its start
+    assert len(deployment.world.releases.backups) == 1
+    assert deployment.world.releases.ends == []  # no process exited right after its start
     assert_runs_release(deployment, NEWEST)
 
 
@@ -88,11 +87,11 @@ def test_upgrade_killed_after_any_step_is_finished_by_a_rerun(
         with pytest.raises(Crash):
             upgrade(deployment, target)
         deployment.world.reset_run()
-        running = set(release_world(deployment).runs.values())
+        running = set(deployment.world.releases.runs.values())
         # The inventory never names a release that no member runs, unless all members run the same one.
         assert reload_inventory(deployment).cluster.version in running or len(running) == 1
         upgrade(deployment, target)
-        assert release_world(deployment).ends == [], kill_step
+        assert deployment.world.releases.ends == [], kill_step
         assert_runs_release(deployment, target)
 
 
@@ -103,11 +102,13 @@ def test_rerun_waits_for_members_to_agree_on_the_cluster_version(
     monkeypatch.setattr(restarts, "AGREEMENT", 5.0)
     settle_without_sleeping(monkeypatch)
     deployment = deploy_release(start)
-    world = release_world(deployment)
-    world.agreed = cluster_version  # one minor version behind the members, as right after their upgrade
-    world.observations_until_agreed = 4  # the cluster version rises only after a few observations
+    world = deployment.world
+    world.releases.agreed = (
+        cluster_version  # one minor version behind the members, as right after their upgrade
+    )
+    world.releases.observations_until_agreed = 4  # the cluster version rises only after a few observations
     upgrade(deployment)
-    assert world.ends == []
+    assert world.releases.ends == []
     assert_runs_release(deployment, NEWEST)
 
 
@@ -124,25 +125,25 @@ def test_member_that_fails_on_the_new_release_is_rolled_back(
     deploy_release: DeploymentFactory, node: str
 ) -> None:
     deployment = deploy_release("3.5.37")
-    release_world(deployment).broken = {(node, "3.6.18")}
+    deployment.world.releases.broken = {(node, "3.6.18")}
     with pytest.raises(
         Failed, match=rf"{node} was rolled back to 3\.5\.37 .* did not come back with etcd 3\.6\.18"
     ) as error:
         upgrade(deployment)
     assert "run the same command again" in error.value.hint
-    assert str(release_world(deployment).runs[node]) == "3.5.37"
+    assert str(deployment.world.releases.runs[node]) == "3.5.37"
     assert all(machine.ready for machine in deployment.world.machines.values())
     assert reload_inventory(deployment).cluster.version == Version(3, 5, 37)
 
-    release_world(deployment).broken = set()
-    release_world(deployment).ends = []
+    deployment.world.releases.broken = set()
+    deployment.world.releases.ends = []
     upgrade(deployment)
     assert_runs_release(deployment, NEWEST)
 
 
 def test_single_member_is_rolled_back_too(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.5.37", size=1)
-    release_world(deployment).broken = {("n1", "3.6.18")}
+    deployment.world.releases.broken = {("n1", "3.6.18")}
     with pytest.raises(Failed, match=r"was rolled back to 3\.5\.37 and is healthy"):
         upgrade(deployment)
     assert deployment.world.machines["n1"].ready
@@ -164,14 +165,14 @@ def test_member_list_is_rewritten_once_before_the_upgrade_to_3_6(
     monkeypatch.setattr(upgrade_module, "_rewrite_members", lambda state: Plan("none"))
     with pytest.raises(Failed, match=r"was rolled back to 3\.5\.37"):
         upgrade(deployment)
-    assert [end.partition(" ")[2] for end in release_world(deployment).ends] == [
+    assert [end.partition(" ")[2] for end in deployment.world.releases.ends] == [
         "3.6.18: too many learner members in cluster"
     ]
 
 
 def test_v2_data_is_refused_before_any_restart(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.4.23")
-    release_world(deployment).v2 = {"n3"}
+    deployment.world.releases.v2 = {"n3"}
     with pytest.raises(Refused, match="n3: detected custom v2 content"):
         upgrade(deployment)
     assert not hosts_with_step(deployment, "restart etcd")
@@ -250,7 +251,7 @@ def test_upgrade_reverts_a_half_finished_downgrade(deploy_release: DeploymentFac
     deployment.world.reset_run(steps_until_kill=14)  # after the downgrade is enabled, before it ends
     with pytest.raises(Crash):
         downgrade(deployment, "3.6")
-    assert release_world(deployment).downgrade == "3.6"
+    assert deployment.world.releases.downgrade == "3.6"
     deployment.world.reset_run()
     upgrade(deployment)
     assert_runs_release(deployment, NEWEST)
@@ -260,22 +261,22 @@ def test_upgrade_reverts_a_half_finished_downgrade(deploy_release: DeploymentFac
 def test_upgrade_works_for_any_cluster_size(deploy_release: DeploymentFactory, size: int) -> None:
     deployment = deploy_release("3.5.37", size=size)
     upgrade(deployment)
-    assert set(release_world(deployment).runs.values()) == {NEWEST}
+    assert set(deployment.world.releases.runs.values()) == {NEWEST}
     assert deployment.world.machines["n1"].log == deployment.world.acknowledged
 
 
 def test_no_rollback_once_the_cluster_version_has_risen(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.5.37")
-    world = release_world(deployment)
-    world.broken = {("n3", "3.6.18")}
-    world.unread = set()  # no member has entries of 3.5 that an early 3.7 could not read
+    world = deployment.world
+    world.releases.broken = {("n3", "3.6.18")}
+    world.releases.unread = set()  # no member has entries of 3.5 that an early 3.7 could not read
     original = world.settle
 
     def settle_and_agree() -> None:
         """Raise the cluster version as soon as one member runs 3.6. A real etcd waits for all members."""
         original()
-        if Version(3, 6, 18) in world.runs.values():
-            world.agreed = "3.6"
+        if Version(3, 6, 18) in world.releases.runs.values():
+            world.releases.agreed = "3.6"
 
     world.settle = settle_and_agree  # type: ignore[method-assign]
     with pytest.raises(
@@ -283,7 +284,7 @@ def test_no_rollback_once_the_cluster_version_has_risen(deploy_release: Deployme
     ) as error:
         upgrade(deployment)
     assert "`replace-node --name n3`" in error.value.hint
-    assert not any("3.5.37" in end for end in world.ends)
+    assert not any("3.5.37" in end for end in world.releases.ends)
 
 
 @pytest.mark.parametrize("other_setting", ["", ", max-wals: 7"])

@@ -22,7 +22,6 @@ from tests.unit.features.releases.upgrades import (
     NEWEST,
     assert_runs_release,
     downgrade,
-    release_world,
     upgrade,
 )
 
@@ -42,7 +41,7 @@ def test_upgrade_to_a_release_to_avoid_is_a_danger(deploy_release: DeploymentFac
     upgrade_module.upgrade(
         deployment.session(), unattended_consent([], confirm="demo", allow="known-bugs"), request
     )
-    assert set(release_world(deployment).runs.values()) == {Version.parse(target)}
+    assert set(deployment.world.releases.runs.values()) == {Version.parse(target)}
 
 
 def test_plan_lists_known_issues_of_the_target_release(deploy_release: DeploymentFactory) -> None:
@@ -124,9 +123,9 @@ def test_plan_mentions_undeployed_inventory_changes(deploy_release: DeploymentFa
 def change_observations(deployment: Deployment, change: Callable[[HostState], HostState]) -> None:
     """Apply this change to every observation of a host."""
     world = deployment.world
-    original = world._host
+    original = world.observe_host
     # `_host` builds the simulator's observation of one machine.
-    world._host = lambda machine, dialled: change(original(machine, dialled))  # type: ignore[method-assign]
+    world.observe_host = lambda machine, dialled: change(original(machine, dialled))  # type: ignore[method-assign]
 
 
 def test_active_alarm_blocks_a_new_upgrade_but_not_a_resumed_one(deploy_release: DeploymentFactory) -> None:
@@ -137,7 +136,7 @@ def test_active_alarm_blocks_a_new_upgrade_but_not_a_resumed_one(deploy_release:
         deployment, lambda host: with_endpoint_fields(host, errors=alarm) if host.endpoint else host
     )
     upgrade(deployment, Version(3, 6, 18))
-    assert set(release_world(deployment).runs.values()) == {Version(3, 6, 18)}
+    assert set(deployment.world.releases.runs.values()) == {Version(3, 6, 18)}
     with pytest.raises(Refused, match="the alarm NOSPACE is active; nothing was changed") as error:
         upgrade(deployment, NEWEST)
     assert error.value.hosts == {"4d": "NOSPACE"}  # member 77, in hex
@@ -150,7 +149,7 @@ def test_upgrade_is_refused_if_members_hold_different_data(deploy_release: Deplo
         upgrade(deployment, Version(3, 6, 18))
     assert "`replace-node --name n3` to copy the data from the other members" in error.value.hint
     assert set(error.value.hosts) == {"n1", "n2", "n3"}
-    assert set(release_world(deployment).runs.values()) == {Version(3, 5, 37)}
+    assert set(deployment.world.releases.runs.values()) == {Version(3, 5, 37)}
 
     deployment.diverged["n2"] = "another"
     with pytest.raises(Refused) as error:
@@ -171,4 +170,4 @@ def test_release_that_denies_status_to_non_root_users_is_refused(deploy_release:
         assert error.value.hint.endswith("; or choose etcd 3.6.18, which does not have this problem")
     assert deployment.world.done == []
     upgrade(deployment, Version(3, 6, 18))
-    assert set(release_world(deployment).runs.values()) == {Version(3, 6, 18)}
+    assert set(deployment.world.releases.runs.values()) == {Version(3, 6, 18)}

@@ -1,7 +1,7 @@
 """`versions` reports the observed members, and how to leave a release with known bugs.
 
 An *advisory* is a known bug in the built-in list. A *hit* is an advisory with the nodes that it affects.
-`deploy_release(version)` deploys three simulated members, and `world.runs` has the release of each.
+`deploy_release(version)` deploys three simulated members, and `world.releases.runs` has the release of each.
 """
 
 import re
@@ -17,12 +17,12 @@ from etcdctl_remote.features.releases.newer_patches import PublishedPatches
 from etcdctl_remote.features.releases.versions import look_up_versions
 from etcdctl_remote.features.releases.views import versions_document, versions_table
 from etcdctl_remote.observed.state import HostState
-from tests.simulation.cluster import ClusterWorld
+from tests.simulation.cluster import World
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, DeploymentFactory
 from tests.simulation.fake_hosts import CannedHost, cluster_spec, fake_session
 from tests.simulation.machine import Machine
-from tests.simulation.releases import ReleaseWorld, reload_inventory
+from tests.simulation.releases import reload_inventory
 
 TO_FIX_ALL = "to fix all advisories in the built-in list: "
 SITE = PublishedPatches("https://mirror.example")  # a release site that has no newer patch
@@ -62,8 +62,9 @@ def test_advisory_fixed_only_in_the_next_minor_version_gets_advice(
     deploy_release: DeploymentFactory, running: tuple[str, ...], advice: str
 ) -> None:
     deployment = deploy_release(running[0])
-    assert isinstance(deployment.world, ReleaseWorld)
-    deployment.world.runs = dict(zip(deployment.world.runs, map(Version.parse, running), strict=True))
+    deployment.world.releases.runs = dict(
+        zip(deployment.world.releases.runs, map(Version.parse, running), strict=True)
+    )
     report = look_up_versions(deployment.session())
     assert [hit.advisory.name for hit in report.hits] == ["#18667"]
     assert report.advice[-1] == advice
@@ -95,8 +96,7 @@ def test_paused_upgrade_is_reported_with_advice_to_continue(
 
 def test_unknown_minor_version_is_reported_as_unknown(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.7.5")
-    assert isinstance(deployment.world, ReleaseWorld)
-    deployment.world.runs["n2"] = Version(3, 8, 0)
+    deployment.world.releases.runs["n2"] = Version(3, 8, 0)
     assert look_up_versions(deployment.session()).advice[-1] == (
         "etcdctl-remote does not know the minor version of etcd 3.8.0; a newer etcdctl-remote may"
     )
@@ -109,7 +109,7 @@ def test_release_candidate_is_shown_with_its_raw_version(
     deployment = deploy_release("3.6.18")
     candidate = "3.7.0-rc.1"
     names = ("n1", "n2", "n3") if all_of_them else ("n2",)
-    original = deployment.world._host  # builds the simulator's observation of one machine
+    original = deployment.world.observe_host  # builds the simulator's observation of one machine
 
     def observe_host(machine: Machine, dialled: bool) -> HostState:
         host = original(machine, dialled)
@@ -118,7 +118,7 @@ def test_release_candidate_is_shown_with_its_raw_version(
             replace(host, endpoint=replace(host.endpoint, version=candidate)) if host.node in names else host
         )
 
-    deployment.world._host = observe_host  # type: ignore[method-assign]
+    deployment.world.observe_host = observe_host  # type: ignore[method-assign]
     report = look_up_versions(deployment.session())
     # A version that is no release has no `runs`. Its text is in `unreleased`.
     assert [node.unreleased for node in report.nodes if node.runs is None] == [candidate] * len(names)
@@ -157,7 +157,7 @@ def test_versions_fails_as_unreachable_if_no_host_is_seen(lost: bool) -> None:
 
 def test_unreachable_node_is_listed_in_no_advisory() -> None:
     deployment = Deployment(
-        cluster_spec(size=3), ClusterWorld({name: Machine(name, "") for name in ("n1", "n2", "n3")})
+        cluster_spec(size=3), World({name: Machine(name, "") for name in ("n1", "n2", "n3")})
     )
     deployment.lose("n2")
     report = look_up_versions(deployment.session())
@@ -168,7 +168,7 @@ def test_unreachable_node_is_listed_in_no_advisory() -> None:
 
     # All hosts are reachable, and no member runs.
     stopped = Deployment(
-        cluster_spec(size=3), ClusterWorld({name: Machine(name, "") for name in ("n1", "n2", "n3")})
+        cluster_spec(size=3), World({name: Machine(name, "") for name in ("n1", "n2", "n3")})
     )
     assert look_up_versions(stopped.session()).advice[-1] == (
         f"{TO_FIX_ALL}set `version` to 3.7.5 in the inventory (no member runs)"
@@ -181,8 +181,7 @@ def test_a_version_newer_than_the_table_is_never_called_clean(
     deploy_release: DeploymentFactory, runs: str, clean: bool
 ) -> None:
     deployment = deploy_release("3.7.5")
-    assert isinstance(deployment.world, ReleaseWorld)
-    deployment.world.runs["n2"] = Version.parse(runs)
+    deployment.world.releases.runs["n2"] = Version.parse(runs)
     report = look_up_versions(deployment.session())
     text = str(versions_table(report, SITE))
     document = versions_document(report, SITE)

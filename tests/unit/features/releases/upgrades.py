@@ -12,7 +12,7 @@ from etcdctl_remote.plan.steps.node import RestartEtcd
 from tests.simulation.cluster import Crash
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment
-from tests.simulation.releases import ReleaseWorld, reload_inventory
+from tests.simulation.releases import reload_inventory
 
 OLD = Version(3, 5, 37)
 NEW = Version(3, 6, 18)
@@ -23,11 +23,6 @@ EARLY = Version(3, 7, 3)
 An upgrade to it needs a *checkpoint*: a downgrade is enabled and cancelled again. That makes each member write a snapshot,
 so the old entries are not read at its next start. A run that is killed in between leaves the downgrade enabled.
 """
-
-
-def release_world(deployment: Deployment) -> ReleaseWorld:
-    assert isinstance(deployment.world, ReleaseWorld)
-    return deployment.world
 
 
 def upgrade(
@@ -57,10 +52,10 @@ def downgrade(deployment: Deployment, line: str) -> Plan:
 
 def assert_runs_release(deployment: Deployment, version: Version) -> None:
     """Assert that all members run this release with all writes, the quorum was never lost, and nothing is left to do."""
-    world = release_world(deployment)
-    assert set(world.runs.values()) == {version}
-    assert world.agreed == version.minor_version  # the cluster version, such as 3.6
-    assert world.downgrade == ""
+    world = deployment.world
+    assert set(world.releases.runs.values()) == {version}
+    assert world.releases.agreed == version.minor_version  # the cluster version, such as 3.6
+    assert world.releases.downgrade == ""
     assert all(machine.ready and machine.log == world.acknowledged for machine in world.machines.values())
     assert world.fewest_serving is None or world.fewest_serving >= len(world.machines) // 2 + 1
     assert f'version: "{version}"' in deployment.cluster.source.read_text()
@@ -87,15 +82,15 @@ def kill_after_step(
     deployment: Deployment, node: str, run: Callable[[], object], kind: type = RestartEtcd
 ) -> None:
     """Kill a run as soon as it has done a step of this kind on the node. The default is a restart."""
-    world = release_world(deployment)
-    original = world._do
+    world = deployment.world
+    original = world.do
 
     def do(step: object) -> None:
         original(step)  # type: ignore[arg-type]
         if isinstance(step, kind) and step.host == node:  # type: ignore[attr-defined]
             raise Crash
 
-    world._do = do  # type: ignore[method-assign]
+    world.do = do  # type: ignore[method-assign]
     with pytest.raises(Crash):
         run()
-    world._do = original  # type: ignore[method-assign]
+    world.do = original  # type: ignore[method-assign]

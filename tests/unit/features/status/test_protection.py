@@ -60,7 +60,7 @@ def test_status_overview_and_backup_list_show_the_same_backups(tmp_path, monkeyp
     assert (last["name"], last["drilled"]) == (stored, True)
     assert (
         {(backup["name"].partition(":")[0], backup["drilled"]) for backup in of_timers}
-        == {(node, False) for node in terminal.world.manifests}
+        == {(node, False) for node in terminal.world.site.manifests}
         != set()
     )
     assert terminal.must("backup.list -o json").json()["backups"] == backups
@@ -72,7 +72,7 @@ def test_status_overview_and_backup_list_show_the_same_backups(tmp_path, monkeyp
     assert re.search("60 min +the backup is not drilled", terminal.must(overview).out)
 
     for node in ("n1", "n2", "n3"):
-        terminal.world.take_away(node)
+        terminal.world.site.take_away(node)
     listed = terminal.must("backup.list -o json").json()
     assert (listed["backups"], list(listed["unread_hosts"])) == ([last], ["n1", "n2", "n3"])
     assert terminal.must("backup.list --check -o json").json()["unread_hosts"] == {}

@@ -11,10 +11,8 @@ import pytest
 from etcdctl_remote.features.releases import first_backup
 from etcdctl_remote.tasks.collection import all_tasks
 from tests import exit_codes
-from tests.simulation.endings import take_simulated_backups
-from tests.simulation.rebuild_world import RebuildWorld
+from tests.simulation.endings import allow_rebuilds, take_simulated_backups
 from tests.simulation.two_folders import differences, readers, two_folders
-from tests.unit.features.converge.commits import World
 from tests.unit.features.team.edits import EDITS, KEYS
 
 
@@ -94,7 +92,7 @@ def test_every_section_has_a_key_and_every_task_a_case():
 @pytest.mark.parametrize("task", TASKS, ids=lambda task: task.line)
 def test_a_task_applies_only_what_it_is_for(task, tmp_path, monkeypatch):
     monkeypatch.setattr(first_backup, "_save", lambda *_, with_pki: ())
-    site = two_folders(World, tmp_path, monkeypatch)
+    site = two_folders(tmp_path, monkeypatch)
     site.add_hosts("n4", "n5")
     start = site.terminal.save()
     faults = {}
@@ -112,10 +110,11 @@ def test_a_task_applies_only_what_it_is_for(task, tmp_path, monkeypatch):
 @pytest.mark.long
 @pytest.mark.parametrize("task", [START, BACKUP, *REBUILDS], ids=lambda task: task.line)
 def test_an_undeployed_edit_holds_up_no_repair(task, tmp_path, monkeypatch):
-    site = two_folders(RebuildWorld, tmp_path, monkeypatch)
+    site = two_folders(tmp_path, monkeypatch, releases=False)
+    allow_rebuilds(site.world)
     take_simulated_backups(site.terminal, tmp_path, monkeypatch)("saved")
     task.prepare(site)
-    site.world.take_away("n4")
+    site.world.site.take_away("n4")
     start = site.terminal.save()
     for key in sorted(set(KEYS) - {"cluster"} - (HARM_IN_A_REBUILD if task in REBUILDS else set())):
         site.terminal.return_to(start)

@@ -8,7 +8,6 @@ import pytest
 from tests import exit_codes
 from tests.cluster.folders import new_identity
 from tests.simulation.endings import deployed_site
-from tests.simulation.site import SiteWorld
 
 
 def can_read_a_copy(identity, folder):
@@ -23,7 +22,7 @@ def can_read_a_copy(identity, folder):
 
 @pytest.mark.parametrize("shared_before", [True, False])
 def test_added_key_gets_nothing_before_a_yes_to_the_step_that_names_it(tmp_path, monkeypatch, shared_before):
-    terminal = deployed_site(SiteWorld, tmp_path, monkeypatch, with_auth=False)
+    terminal = deployed_site(tmp_path, monkeypatch, with_auth=False)
     own = new_identity(terminal.folder)
     colleague = pyrage.x25519.Identity.generate()
     added = str(colleague.to_public())

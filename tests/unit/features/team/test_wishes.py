@@ -9,7 +9,6 @@ from etcdctl_remote.features.releases import first_backup
 from etcdctl_remote.pki.store import Store
 from tests import exit_codes
 from tests.simulation.two_folders import ANN, BOB, differences, readers, two_folders
-from tests.unit.features.converge.commits import World
 
 pytestmark = pytest.mark.slow
 
@@ -22,7 +21,7 @@ SETTING = {"settings": {"snapshot-count": 7}}
 
 @pytest.fixture
 def site(tmp_path, monkeypatch):
-    site = two_folders(World, tmp_path, monkeypatch)
+    site = two_folders(tmp_path, monkeypatch)
     site.add_hosts("n4")
     return site
 
@@ -37,9 +36,9 @@ def refusal(site, line, folder="cron"):
 
 
 def test_a_replaced_host_that_returns_is_not_renewed_and_its_successor_stays_in_the_store(site):
-    site.world.take_away("n3")
+    site.world.site.take_away("n3")
     site.deploy(N4_FOR_N3)
-    site.world.bring_back("n3")
+    site.world.site.bring_back("n3")
     site.wait(days=300)
     assert "renewal-left" in site.findings()
     assert {name for name in site.world.machines if site.is_renewed(name)} == {"n1", "n2"}
@@ -72,7 +71,7 @@ def test_deploy_issues_the_certificates_of_a_member_that_the_store_has_lost(site
 def test_a_renewal_by_hand_refuses_an_edited_address(site, is_away):
     site.write("cron", {"nodes": {"n1": {"address": "10.1.0.1"}}})
     if is_away:
-        site.world.take_away("n1")
+        site.world.site.take_away("n1")
     assert refusal(site, "rotate-certs") == "refused"
     assert "`readdress" in site.terminal.transcript[-1]
 
@@ -108,7 +107,7 @@ def test_a_folder_that_is_behind_on_keep_prunes_nothing_even_if_no_host_answers(
     assert site.findings() == site.findings("-n") == ["inventory-outdated"]
     assert refusal(site, "backup.prune") == "inventory-outdated"
     for name in site.world.listed():
-        site.world.take_away(name)
+        site.world.site.take_away(name)
     assert refusal(site, "backup.prune") == "inventory-outdated"
     assert len(site.backups()) == 2
 

@@ -8,15 +8,12 @@ An *attached* cluster was installed by another tool. A *rebuild* is a restore, a
 command, or the one after an uninterrupted run.
 """
 
-from dataclasses import dataclass, replace
-
 import pytest
 
 from etcdctl_remote.desired.inventory import reader
 from tests import exit_codes
 from tests.simulation.absences import assert_ends_well_without
-from tests.simulation.attached import AttachedWorld
-from tests.simulation.attached_site import AttachedSiteWorld, attached_site
+from tests.simulation.attached_site import attached_site
 from tests.simulation.builders import deployed_world, desired_cluster
 from tests.simulation.endings import (
     UNDO,
@@ -26,35 +23,19 @@ from tests.simulation.endings import (
     commands_in,
     take_simulated_backups,
 )
-from tests.simulation.membership import lose_data, membership_world
-from tests.simulation.rejoining import RejoinWorld
+from tests.simulation.membership import lose_data, rejoining_world
+from tests.simulation.parts.attached import Attached
+from tests.simulation.parts.snapshots import Snapshots
 
 RESTORE = "restore --from old"
 
 
-@dataclass
-class RebuildWorld(AttachedSiteWorld, AttachedWorld):
-    """A simulated attached cluster whose data can be replaced. A machine's `token` says which cluster its data is of."""
-
-    def rejoin(self, name):
-        """Give a member the leader's data, as `replace-node` would."""
-        self.stop(name)
-        self.machines[name].token = self.machines[self.leader].token
-        self.machines[name].log = list(self.acknowledged)
-        self.start(name)
-
-    def logs(self, state):
-        """Return the members' raft logs, each with the ID of the cluster that its data belongs to."""
-        logs = {}
-        for name, log in super().logs(state).items():
-            token, _ = self.data_at(name, state.hosts[name].installed.data)
-            logs[name] = replace(log, tail=replace(log.tail, cluster=self.marker(name, token).cluster_id))
-        return logs
-
-
-@dataclass
-class MemberWorld(AttachedSiteWorld, RejoinWorld):
-    """A simulated attached cluster whose member list can change."""
+def rejoin(world, name):
+    """Give a member the leader's data, as `replace-node` would. A machine's `token` says which cluster its data is of."""
+    world.stop(name)
+    world.machines[name].token = world.machines[world.leader].token
+    world.machines[name].log = list(world.acknowledged)
+    world.start(name)
 
 
 class AttachedChange(Change):
@@ -74,7 +55,7 @@ class AttachedChange(Change):
             },
             "nodes": [node.name for node in cluster.nodes],
             "inventory has the ID": world.observe().cluster_ids.keys() <= {cluster.cluster_id},
-            "stopped API servers": sorted(world.stopped_api_servers),
+            "stopped API servers": sorted(world.attached.stopped_api_servers),
         }
 
     def judge(self, commands_run):
@@ -84,9 +65,11 @@ class AttachedChange(Change):
         the run was recorded there: in a file that ends with `.unfinished`.
         """
         world = self.terminal.world
-        paths_on_returned_hosts = (path for name in world.returned for path in world.machines[name].paths)
+        paths_on_returned_hosts = (
+            path for name in world.site.returned for path in world.machines[name].paths
+        )
         assert not any(path.endswith(".unfinished") for path in paths_on_returned_hosts)
-        hosts_with_programs = world.tools.keys() - world.returned
+        hosts_with_programs = world.attached.tools.keys() - world.site.returned
         assert not (commands_run and hosts_with_programs), f"after {commands_run}, uploaded programs are left"
         super().judge(commands_run)
 
@@ -97,7 +80,7 @@ class AttachedRebuild(AttachedChange, Rebuild):
         if not command.startswith("replace-node"):
             return super()._run_or_follow_refusal(command)
         self.terminal.must(f"{command} -n")
-        self.terminal.world.rejoin(command.split()[-1])
+        rejoin(self.terminal.world, command.split()[-1])
         return command
 
 
@@ -113,7 +96,9 @@ def undo(terminal):
 
 def undo_by_renames(terminal):
     """Kill a restore once one host has moved its data aside. The undo then only renames that data back."""
-    terminal.return_to(next(moment for moment in terminal.kill_points(RESTORE) if moment.world.kept))
+    terminal.return_to(
+        next(moment for moment in terminal.kill_points(RESTORE) if moment.world.snapshots.kept)
+    )
     return UNDO
 
 
@@ -126,7 +111,9 @@ def recover(terminal):
 @pytest.fixture
 def terminal(tmp_path, monkeypatch):
     """Return the terminal of a cluster with the keys "first" and "second". The backup "old" has only "first"."""
-    world = RebuildWorld(**vars(deployed_world(desired_cluster(tmp_path))))
+    world = deployed_world(desired_cluster(tmp_path))
+    world.snapshots = Snapshots(world, logs_have_real_ids=True)
+    world.attached = Attached(world)
     terminal = attached_site(world, tmp_path, monkeypatch)
     take_simulated_backups(terminal, tmp_path, monkeypatch)("old")
     world.write("second")
@@ -163,7 +150,7 @@ def test_start_ends_a_recovery_that_has_not_reached_an_emptied_host_and_leaves_i
 @pytest.mark.slow
 @pytest.mark.parametrize("command", ["replace-node --name n1", "remove-node --name n1"])
 def test_every_advised_command_ends_a_killed_member_change(command, tmp_path, monkeypatch):
-    world = MemberWorld(**vars(membership_world(desired_cluster(tmp_path))))
+    world = rejoining_world(desired_cluster(tmp_path))
     terminal = attached_site(world, tmp_path, monkeypatch)
     before_loss = terminal.save()
     lose_data(world, "n1")

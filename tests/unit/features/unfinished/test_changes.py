@@ -6,7 +6,7 @@ has the key "first". A *trace* is what a change leaves on the hosts until it has
 """
 
 from contextlib import nullcontext
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 import pytest
 
@@ -22,15 +22,10 @@ from etcdctl_remote.features.unfinished import at_end
 from etcdctl_remote.features.unfinished.changes import unfinished_changes
 from etcdctl_remote.tasks.runner.checked_session import prepare_session
 from tests.simulation.fake_hosts import fake_session
+from tests.simulation.parts.snapshots import Snapshots
 from tests.simulation.rebuilds import Operator, new_operator
-from tests.simulation.releases import ReleaseWorld, reload_inventory
-from tests.simulation.snapshots import SnapshotWorld
+from tests.simulation.releases import reload_inventory
 from tests.unit.features.releases.upgrades import NEW, OLD, downgrade, kill_after_step, upgrade
-
-
-@dataclass
-class World(SnapshotWorld, ReleaseWorld):
-    """Members of several releases, whose data can be replaced."""
 
 
 @pytest.fixture
@@ -44,15 +39,18 @@ def after_disaster(operator, monkeypatch):
     """Return a function that deletes the data of all members but one, and returns the operator of that cluster."""
 
     def lose_all_but(deployment, survivor):
-        world = World(**vars(deployment.world) | {"snapshots": operator.world.snapshots})
+        world = deployment.world
+        world.snapshots = Snapshots(world, operator.world.snapshots.files)
         for name in world.machines.keys() - {survivor}:
             world.stop(name)
             world.machines[name].log = None
-        minor = int(world.agreed.removeprefix("3."))  # `agreed` is the cluster version, such as "3.5"
+        minor = int(
+            world.releases.agreed.removeprefix("3.")
+        )  # `agreed` is the cluster version, such as "3.5"
         # Stand in for reading the survivor's database, which says which version wrote it.
         stored = old_keys.OldKeys(revision=2, cluster=StoredCluster(minor=minor))
         monkeypatch.setattr(old_keys, "read_from_host", lambda *args: stored)
-        return replace(operator, deployment=replace(reload_inventory(deployment), world=world))
+        return replace(operator, deployment=reload_inventory(deployment))
 
     return lose_all_but
 
@@ -109,12 +107,14 @@ def test_a_rebuild_during_an_upgrade_ends_on_the_old_version(
 ):
     deployment = deploy_release(str(OLD), size=4)
     upgrade(deployment, NEW, pause=True)
-    survivor = next(name for name, version in deployment.world.runs.items() if version == survivor_runs)
+    survivor = next(
+        name for name, version in deployment.world.releases.runs.items() if version == survivor_runs
+    )
     operator = after_disaster(deployment, survivor)
     assert "mixed-versions" in changes_by_code(operator.deployment)
     plan = task(operator)
     operator.assert_serves("first")
-    assert set(operator.world.runs.values()) == {OLD}
+    assert set(operator.world.releases.runs.values()) == {OLD}
     # The survivor's data is copied with the programs of the old release.
     assert all(step.programs.endswith(str(OLD)) for step in plan.steps if isinstance(step, SnapshotFromData))
     assert not changes_by_code(operator.deployment)
@@ -139,8 +139,9 @@ def test_an_undo_of_newer_data_needs_no_upgrade_while_the_cluster_is_down(
     deploy_release, operator, monkeypatch
 ):
     deployment = deploy_release(str(OLD))
-    world = World(**vars(deployment.world) | {"snapshots": operator.world.snapshots})
-    operator = replace(operator, deployment=replace(deployment, world=world))
+    world = deployment.world
+    world.snapshots = Snapshots(world, operator.world.snapshots.files)
+    operator = replace(operator, deployment=deployment)
     operator.restore("other")
     # The data that the restore has moved aside claims to be from the new version.
     stored = old_keys.OldKeys(revision=2, cluster=StoredCluster(minor=NEW.minor))
@@ -157,10 +158,10 @@ def test_an_undo_of_newer_data_needs_no_upgrade_while_the_cluster_is_down(
         operator.undo()
     editing.set_version(deployment.cluster.source, NEW)
     reload_inventory(operator.deployment)
-    world.learners.clear()  # only data from 3.5 has the stale learners on which 3.6 does not start
+    world.releases.learners.clear()  # only data from 3.5 has the stale learners on which 3.6 does not start
     (copy,) = (step for step in operator.undo().steps if isinstance(step, SnapshotFromData))
     assert copy.programs.endswith(str(NEW))
-    assert set(world.runs.values()) == {NEW}
+    assert set(world.releases.runs.values()) == {NEW}
     operator.assert_serves("first")
 
 

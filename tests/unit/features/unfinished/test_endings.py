@@ -15,14 +15,7 @@ import pytest
 from etcdctl_remote.desired.layout import Layout
 from tests.simulation.absences import assert_ends_well_without
 from tests.simulation.endings import Change, advice_of_status, commands_in, deployed_site, node_line, outcome
-from tests.simulation.membership import MembershipWorld, lose_data
-from tests.simulation.releases import ReleaseWorld
-from tests.simulation.site import SiteWorld
-
-
-@dataclass
-class RollingWorld(SiteWorld, ReleaseWorld, MembershipWorld):
-    """A simulated cluster with clients, whose releases and member list can change."""
+from tests.simulation.membership import lose_data
 
 
 @dataclass(frozen=True)
@@ -57,7 +50,7 @@ class PasswordChange(Change):
 def prepare_change(name, folder, monkeypatch):
     """Deploy the cluster of a case, run its command once, and return the `Change` with that run's kill points."""
     case = CASES[name]
-    terminal = deployed_site(RollingWorld, folder, monkeypatch, size=case.size, version=case.version)
+    terminal = deployed_site(folder, monkeypatch, size=case.size, version=case.version, rolling=True)
     if case.new_node:
         terminal.edit("nodes:\n", f"nodes:\n{node_line(case.new_node)}")
     return (PasswordChange if name == "passwords" else Change)(terminal, case.command)
@@ -91,7 +84,9 @@ def test_every_advised_command_ends_a_killed_change(name, tmp_path, monkeypatch)
 def test_advice_ends_a_killed_change_after_a_member_has_lost_its_data(name, tmp_path, monkeypatch):
     change = prepare_change(name, tmp_path, monkeypatch)
     # etcd accepts no new member during a downgrade. A test below covers that case.
-    change.assert_ends_well([moment for moment in change.kill_points if not moment.world.downgrade], lose_n1)
+    change.assert_ends_well(
+        [moment for moment in change.kill_points if not moment.world.releases.downgrade], lose_n1
+    )
 
 
 def hosts_of(case):
@@ -202,7 +197,7 @@ def test_a_removal_stays_ended_when_the_host_with_its_note_returns(tmp_path, mon
     terminal = change.terminal
     terminal.return_to(first_moment(change.kill_points, "after n1: remove n4"))
     assert Layout.PENDING_CHANGE in terminal.world.machines["n1"].paths
-    terminal.world.take_away("n1")
+    terminal.world.site.take_away("n1")
     assert "run `deploy" in terminal.must(change.command).err
-    terminal.world.bring_back("n1")
+    terminal.world.site.bring_back("n1")
     assert advice_of_status(terminal) == []

@@ -26,17 +26,18 @@ from tests.simulation.accounts import accounts_in
 from tests.simulation.endings import (
     UNDO,
     Rebuild,
+    allow_rebuilds,
     commands_in,
     deployed_site,
     take_simulated_backups,
 )
-from tests.simulation.rebuild_world import RebuildWorld
 from tests.unit.features.backups.stored.manifests import manifest
 
 
 @pytest.fixture
 def terminal(tmp_path, monkeypatch):
-    terminal = deployed_site(RebuildWorld, tmp_path, monkeypatch, with_auth=False)
+    terminal = deployed_site(tmp_path, monkeypatch, with_auth=False)
+    allow_rebuilds(terminal.world)
     back_up = take_simulated_backups(terminal, tmp_path, monkeypatch)
     back_up("before-auth")
     terminal.edit("auth: false", "auth: true")
@@ -66,7 +67,7 @@ def undo_by_renames(terminal):
     """Kill a restore once one host has moved its data aside. The undo then only renames that data back."""
     moments = terminal.kill_points("restore --from before-auth")
     # `kept` has the data that was moved aside.
-    terminal.return_to(next(moment for moment in moments if moment.world.kept))
+    terminal.return_to(next(moment for moment in moments if moment.world.snapshots.kept))
     return UNDO
 
 
@@ -188,7 +189,7 @@ def script(terminal, monkeypatch):
 
 def fail_for_a_client(terminal, script, line):
     """Run a command that exits 1 because a client's host is away. Then the key `since` is written."""
-    terminal.world.take_away("app1")
+    terminal.world.site.take_away("app1")
     assert script(line).code == exit_codes.FAILED, terminal.transcript[-1]
     terminal.world.write("since")
 
@@ -202,7 +203,7 @@ def test_a_restore_that_failed_for_a_client_is_not_repeated_until_deploy_has_run
     assert script("deploy").code == exit_codes.FAILED
     assert script(restore).code == exit_codes.REFUSED
 
-    terminal.world.bring_back("app1")
+    terminal.world.site.bring_back("app1")
     terminal.return_to(replace(terminal.save(), folder=fresh_checkout))
     retried = script(f"{restore} -o json")
     assert (retried.code, retried.json()["error_code"]) == (exit_codes.REFUSED, "repeats-restore")
@@ -219,7 +220,7 @@ def test_a_restore_that_failed_for_a_client_is_not_repeated_until_deploy_has_run
 )
 def test_a_restore_that_failed_for_a_client_does_not_block_a_deliberate_one(terminal, script, line):
     fail_for_a_client(terminal, script, restore_old_passwords(terminal))
-    terminal.world.bring_back("app1")
+    terminal.world.site.bring_back("app1")
     assert script(line).code == 0, terminal.transcript[-1]
     assert "since" not in terminal.world.acknowledged
 
@@ -266,7 +267,7 @@ def test_the_undo_of_a_preparation_does_not_fail_for_a_client(terminal, script):
     terminal.must(restore_before_auth(terminal))
     moments = terminal.kill_points(restore_old_passwords(terminal))
     terminal.return_to(next(moment for moment in moments if "restore the snapshot" in moment.title))
-    terminal.world.take_away("app1")
+    terminal.world.site.take_away("app1")
     assert script(UNDO).code == 0, terminal.transcript[-1]
 
 
@@ -315,7 +316,7 @@ def test_script_does_not_turn_auth_off_with_an_older_backup(terminal):
 @pytest.mark.parametrize("command", ["restore --from old-passwords", "recover"])
 def test_a_rebuild_leaves_out_a_marked_node_and_later_tasks_ignore_it(terminal, command, monkeypatch):
     monkeypatch.setattr(other_members, "request_peer_url", lambda *_: (None, ""))  # n3 does not answer
-    terminal.world.take_away("n3")
+    terminal.world.site.take_away("n3")
     terminal.world.stop("n1")
     terminal.world.machines["n1"].log = None
     del terminal.world.machines["n3"]

@@ -4,32 +4,24 @@
 """
 
 import json
-from dataclasses import dataclass
 
 import pytest
 
 from etcdctl_remote.desired.layout import Layout
 from tests import exit_codes
 from tests.simulation.endings import INVENTORY, assert_is_named, commands_in, deployed_site, node_line
-from tests.simulation.machine import Machine
-from tests.simulation.membership import MembershipWorld
-from tests.simulation.releases import ReleaseWorld
-from tests.simulation.site import ClientHost, SiteWorld
-from tests.simulation.terminal import open_terminal
+from tests.simulation.machine import blank_machines
+from tests.simulation.parts.site import ClientHost
+from tests.simulation.terminal import open_terminal, site_world
 
 pytestmark = pytest.mark.slow
 NEW_PORT = "ports: {client: 2479}\nnodes:\n"
 NEW_SETTING = "settings: {heartbeat-interval: 101}\nnodes:\n"
 
 
-@dataclass
-class World(SiteWorld, ReleaseWorld, MembershipWorld):
-    """A simulated cluster with clients, whose releases and member list can change."""
-
-
 @pytest.fixture
 def terminal(tmp_path, monkeypatch):
-    return deployed_site(World, tmp_path, monkeypatch)
+    return deployed_site(tmp_path, monkeypatch, rolling=True)
 
 
 def kill(terminal, command, title, skip=0):
@@ -97,7 +89,7 @@ def test_a_replacement_is_named_after_its_new_host_has_died(terminal):
     terminal.edit("nodes:\n", f"nodes:\n{node_line('n4')}")
     command = "replace-node --name n3 --with n4"
     kill(terminal, command, "promote n4 to a voter", skip=-1)
-    terminal.world.take_away("n4")
+    terminal.world.site.take_away("n4")
     found = advice(terminal)
     assert commands_in([found["member-change-unfinished"]]) == [command, "remove-node --name n4"]
     assert "even-voters" not in found
@@ -137,15 +129,15 @@ def test_work_of_which_nothing_is_left_is_not_named_and_the_next_task_ends_it(te
 )
 def test_a_run_that_holds_the_lock_is_not_called_unfinished(terminal, command, task):
     kill_after_restarts(terminal, command, 1)
-    terminal.world.lock_holder = json.dumps({"who": "ann@laptop", "task": task, "since": "", "run": ""})
+    terminal.world.site.lock_holder = json.dumps({"who": "ann@laptop", "task": task, "since": "", "run": ""})
     answer = terminal.must("status -o json")
     assert answer.json()["advice_codes"] == ["change-running"]
     assert "unfinished" not in answer.err
 
 
 def test_a_killed_first_deploy_is_named(tmp_path, monkeypatch):
-    world = SiteWorld({name: Machine(name, f"https://10.0.0.{name[1]}:2380") for name in ("n1", "n2", "n3")})
-    world.clients = {"db1": ClientHost(), "app1": ClientHost()}
+    world = site_world(blank_machines())
+    world.site.clients = {"db1": ClientHost(), "app1": ClientHost()}
     terminal = open_terminal(world, tmp_path / "work", monkeypatch)
     nodes = "".join(map(node_line, world.machines))
     (terminal.folder / "inventory.yaml").write_text(INVENTORY.format(version="3.6.14", auth="true") + nodes)
@@ -202,10 +194,10 @@ def test_status_names_a_killed_task_unless_plan_is_empty(terminal, edit, command
 
 def test_a_repetition_that_leaves_a_client_out_does_not_end_the_killed_work(terminal):
     kill_deploy(terminal, NEW_PORT)
-    terminal.world.take_away("app1")
+    terminal.world.site.take_away("app1")
     assert terminal.run("deploy").code == exit_codes.FAILED
     assert recorded_tasks(terminal) == ["deploy"]
-    terminal.world.bring_back("app1")
+    terminal.world.site.bring_back("app1")
     terminal.must("deploy")
     assert recorded_tasks(terminal) == []
 
@@ -214,7 +206,7 @@ def test_a_paused_upgrade_is_named_after_its_last_old_member_was_replaced(termin
     """All members then have the new version, which neither the inventory nor the hosts' record has."""
     for _ in range(2):
         terminal.must("upgrade --to 3.6.18 --pause")
-    (last,) = (name for name, version in terminal.world.runs.items() if str(version) != "3.6.18")
+    (last,) = (name for name, version in terminal.world.releases.runs.items() if str(version) != "3.6.18")
     terminal.world.stop(last)
     terminal.must(f"replace-node --name {last}")
     (line,) = unfinished(terminal)

@@ -21,16 +21,18 @@ from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.journal_entries import journal_path
 from etcdctl_remote.plan.step import Plan
 from tests.simulation.clocks import set_node_clocks
+from tests.simulation.cluster import World
 from tests.simulation.consent import unattended_consent
-from tests.simulation.databases import REVISION, Database, DatabaseWorld, add_databases, database_session
+from tests.simulation.databases import add_databases, database_session
 from tests.simulation.deployment import Deployment, DeploymentFactory
+from tests.simulation.parts.databases import REVISION, Database
 
 NOW = datetime(2026, 12, 20, 12, tzinfo=UTC)
 DAY = timedelta(days=1)
 CLUSTER_ID = 0xC1
 
 
-def add_history(deployment: Deployment) -> DatabaseWorld:
+def add_history(deployment: Deployment) -> World:
     """Give each member a file of 50 MiB: 10 of keys, and 40 of history."""
     return add_databases(
         deployment, **{name: Database(file=50, keys=10, history=40) for name in deployment.world.machines}
@@ -49,8 +51,10 @@ def test_compact_to_a_revision_drops_history_on_every_member(make_deployment: De
     world = add_history(deployment)
     plan = run_compact(deployment, CompactRequest(revision=900))
     assert [step.host for step in plan.steps] == ["n1", "n2", "n3"]
-    assert world.compacted == 900
-    assert [(each.file, each.keys, each.history) for each in world.databases.values()] == [(50, 10, 0)] * 3
+    assert world.databases.compacted == 900
+    assert [(each.file, each.keys, each.history) for each in world.databases.by_node.values()] == [
+        (50, 10, 0)
+    ] * 3
     assert run_compact(deployment, CompactRequest(revision=900)).note_texts == (
         "the history before revision 900 is already compacted",
     )
@@ -62,7 +66,7 @@ def test_revision_beyond_the_current_revision_is_refused(make_deployment: Deploy
     world = add_history(deployment)
     with pytest.raises(UsageError, match=f"the cluster is only at revision {REVISION}"):
         run_compact(deployment, CompactRequest(revision=REVISION + 1))
-    assert world.compacted == 0
+    assert world.databases.compacted == 0
 
 
 def test_cluster_compacted_by_kube_apiserver_is_a_danger(
@@ -72,12 +76,12 @@ def test_cluster_compacted_by_kube_apiserver_is_a_danger(
     world = add_history(deployment)
     with pytest.raises(Refused, match="--allow apiserver"):
         run_compact(deployment, CompactRequest(revision=900), owner="850")
-    assert world.compacted == 0
+    assert world.databases.compacted == 0
     notes = run_compact(
         deployment, CompactRequest(revision=900), owner="850", confirm="demo", allow="apiserver"
     ).note_texts
     assert "a kube-apiserver uses this cluster (compact_rev_key exists)" in notes[0]
-    assert world.compacted == 900
+    assert world.databases.compacted == 900
 
 
 def test_kube_apiserver_is_detected_by_its_registry_keys(make_deployment: DeploymentFactory) -> None:
@@ -86,7 +90,7 @@ def test_kube_apiserver_is_detected_by_its_registry_keys(make_deployment: Deploy
     session = database_session(deployment, registry=True)
     with pytest.raises(Refused, match="--allow apiserver"):
         compact(session, unattended_consent(deployment.shown), CompactRequest(revision=900))
-    assert world.compacted == 0
+    assert world.databases.compacted == 0
     notes = compact(
         session,
         unattended_consent(deployment.shown, confirm="demo", allow="apiserver"),
@@ -111,7 +115,7 @@ def test_compact_by_age_needs_a_recorded_revision_of_that_age(make_deployment: D
     )
     plan = run_compact(deployment, CompactRequest(older_than=DAY))
     assert plan.title.startswith("compact demo to revision 700, reached by ")
-    assert world.compacted == 700
+    assert world.databases.compacted == 700
 
 
 def test_compact_by_age_is_refused_under_a_wrong_clock(
@@ -128,9 +132,9 @@ def test_compact_by_age_is_refused_under_a_wrong_clock(
         Refused, match="this clock decides which history is old enough; nothing was discarded"
     ):
         run_compact(deployment, CompactRequest(older_than=DAY))
-    assert world.compacted == 0
+    assert world.databases.compacted == 0
     run_compact(deployment, CompactRequest(revision=900))
-    assert world.compacted == 900
+    assert world.databases.compacted == 900
     assert journal_path(deployment.cluster.source).read_text().count('"event": "revision"') == record_count
 
 

@@ -15,10 +15,11 @@ from etcdctl_remote.features.upkeep.defrag_steps import DefragLimits, observe_da
 from etcdctl_remote.features.upkeep.steps.upkeep import Defragment, RemoveCopies
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.plan.step import Plan
-from tests.simulation.cluster import Crash
+from tests.simulation.cluster import Crash, World
 from tests.simulation.consent import unattended_consent
-from tests.simulation.databases import Database, DatabaseWorld, add_databases, database_session
+from tests.simulation.databases import add_databases, database_session
 from tests.simulation.deployment import Deployment, DeploymentFactory
+from tests.simulation.parts.databases import Database
 
 
 def sparse_database(**fields: int) -> Database:
@@ -37,8 +38,8 @@ def defrag_order(plan: Plan) -> list[str]:
     return [step.host for step in plan.steps if isinstance(step, Defragment)]
 
 
-def file_sizes(world: DatabaseWorld) -> dict[str, int]:
-    return {name: database.file for name, database in world.databases.items()}
+def file_sizes(world: World) -> dict[str, int]:
+    return {name: database.file for name, database in world.databases.by_node.items()}
 
 
 @pytest.mark.parametrize("size", [1, 2, 3, 5])
@@ -53,7 +54,7 @@ def test_every_member_is_defragmented_and_the_leader_last(
     assert set(file_sizes(world).values()) == {100}
     assert world.fewest_serving == size - 1  # the fewest members that served at any time
     # `leading` lists the members that were defragmented as the leader. Only a single member cannot hand over first.
-    assert world.leading == (["n1"] if size == 1 else [])
+    assert world.databases.leading == (["n1"] if size == 1 else [])
     assert "n1: 400 MiB → 100 MiB; unavailable for 1.0 s" in deployment.messages
     assert not run_defrag(deployment)
 
@@ -68,7 +69,7 @@ def test_the_directory_is_synced_where_etcd_does_not(
     """etcd syncs the directory after a defragmentation only since 3.6.18 and 3.7.5."""
     deployment = make_deployment(size=3)
     world = add_databases(deployment, n1=sparse_database(), n2=sparse_database(), n3=sparse_database())
-    world.version = version
+    world.databases.version = version
     assert [step.sync for step in steps(run_defrag(deployment, dry_run=True))] == [sync] * 3
 
 
@@ -82,7 +83,7 @@ def test_only_members_with_enough_free_pages_are_defragmented(make_deployment: D
         n4=Database(file=1700, keys=1500),  # only its free pages make it nearly full
         n5=Database(file=2000, keys=1800),  # nearly full even without its free pages
     )
-    world.quota = 2048
+    world.databases.quota = 2048
     plan = run_defrag(deployment, budget=60)
     assert defrag_order(plan) == ["n3", "n4"]
     assert (
@@ -129,7 +130,7 @@ def test_estimate_above_the_budget_is_refused_before_any_change(make_deployment:
 def test_slow_first_member_stops_the_run_before_the_next(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     world = add_databases(deployment, n1=sparse_database(), n2=sparse_database(), n3=sparse_database())
-    world.speed = 5.0  # MiB a second
+    world.databases.speed = 5.0  # MiB a second
     with pytest.raises(Refused, match="longer than the allowed 10 s") as caught:
         run_defrag(deployment)
     assert "the last run on n2 (20 s for 100 MiB), times 1.5" in caught.value.hint
@@ -180,7 +181,7 @@ def test_defrag_is_refused_without_disk_space_for_the_copy(make_deployment: Depl
     # n2 has room once its leftover copies are removed.
     plan = run_defrag(deployment, "n2")
     assert [type(step) for step in plan.steps] == [RemoveCopies, Defragment]
-    assert world.databases["n2"].left == 0
+    assert world.databases.by_node["n2"].left == 0
 
 
 def test_leftover_copies_are_removed_even_without_a_defrag(
@@ -193,7 +194,7 @@ def test_leftover_copies_are_removed_even_without_a_defrag(
     assert [str(step) for step in plan.stages[0].steps] == [
         "remove the files left by an interrupted defragmentation (800 MiB)"
     ]
-    assert world.databases["n2"].left == 0
+    assert world.databases.by_node["n2"].left == 0
     assert not run_defrag(deployment)
 
 
@@ -201,10 +202,10 @@ def test_releases_with_the_defrag_inconsistency_bug_are_refused(make_deployment:
     """A member of 3.5.0 to 3.5.5 that is killed during a defragmentation may lose its position in the log."""
     deployment = make_deployment()
     world = add_databases(deployment, n1=sparse_database())
-    world.version = "3.5.5"
+    world.databases.version = "3.5.5"
     with pytest.raises(Refused, match="#14685"):
         run_defrag(deployment)
-    world.version = "3.5.6"
+    world.databases.version = "3.5.6"
     assert defrag_order(run_defrag(deployment)) == ["n1"]
 
 
@@ -214,13 +215,13 @@ def test_vendor_suffix_in_the_version_is_ignored_for_the_release_check(
 ) -> None:
     deployment = make_deployment()
     world = add_databases(deployment, n1=sparse_database())
-    world.version = f"3.5.5{suffix}"
+    world.databases.version = f"3.5.5{suffix}"
     with pytest.raises(Refused, match="#14685") as caught:
         run_defrag(deployment)
     assert caught.value.hosts["n1"] == f"etcd 3.5.5{suffix}"
-    world.version = f"3.5.16{suffix}"
+    world.databases.version = f"3.5.16{suffix}"
     assert defrag_order(run_defrag(deployment, dry_run=True)) == ["n1"]
-    world.version = ""  # an unknown version is not refused
+    world.databases.version = ""  # an unknown version is not refused
     assert defrag_order(run_defrag(deployment)) == ["n1"]
 
 
@@ -230,7 +231,7 @@ def test_a_dry_run_touches_nothing(make_deployment: DeploymentFactory) -> None:
     plan = run_defrag(deployment, dry_run=True)
     assert defrag_order(plan) == ["n2", "n1"]
     assert file_sizes(world)["n1"] == 400
-    assert world.databases["n2"].left == 7  # its leftover copies are still there
+    assert world.databases.by_node["n2"].left == 7  # its leftover copies are still there
 
 
 def test_unhealthy_member_is_skipped_and_reported(make_deployment: DeploymentFactory) -> None:

@@ -6,7 +6,8 @@ from etcdctl_remote.features.members.members import _rows
 from etcdctl_remote.features.status.report import status
 from etcdctl_remote.observed.diagnosis.faults import Fault, diagnose
 from tests.simulation.builders import desired_cluster
-from tests.simulation.membership import MemberEntry, membership_world
+from tests.simulation.membership import membership_world
+from tests.simulation.parts.membership import MemberEntry
 
 
 def test_a_healthy_cluster_has_no_fault(tmp_path) -> None:
@@ -33,7 +34,9 @@ def test_stray_member_with_a_nodes_name_is_advised_for_removal_by_id(tmp_path) -
     desired = desired_cluster(tmp_path)
     world = membership_world(desired)
     # `roster` is the member list.
-    world.roster[0x77] = MemberEntry(0x77, "n3", "https://10.9.9.9:2380", learner=False, started=True)
+    world.membership.roster[0x77] = MemberEntry(
+        0x77, "n3", "https://10.9.9.9:2380", learner=False, started=True
+    )
     (diagnosis,) = diagnose(desired.cluster, world.observe())
     assert (diagnosis.row.id, diagnosis.fault) == (0x77, Fault.MEMBERSHIP)
     assert diagnosis.finding.sentence.endswith("`remove-node --name 77`")

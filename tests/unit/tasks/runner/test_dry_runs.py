@@ -1,7 +1,5 @@
 """A dry run makes every check of the real run that only reads, and names the others."""
 
-from dataclasses import dataclass
-
 import pytest
 
 from etcdctl_remote.engine.preflight import checks
@@ -10,9 +8,7 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.host.findings import CheckResult, Grade
 from tests import exit_codes
 from tests.simulation.endings import deployed_site, node_line
-from tests.simulation.membership import MembershipWorld
-from tests.simulation.releases import ReleaseWorld
-from tests.simulation.site import SiteHost, SiteWorld
+from tests.simulation.site import SiteHost
 
 pytestmark = pytest.mark.slow
 
@@ -26,15 +22,10 @@ EDITS = {
 }
 
 
-@dataclass
-class World(SiteWorld, ReleaseWorld, MembershipWorld):
-    pass
-
-
 @pytest.fixture
 def terminal(tmp_path, monkeypatch):
     monkeypatch.setattr(apply, "check_availability", lambda *_: "")  # it would ask the mirror
-    return deployed_site(World, tmp_path, monkeypatch, with_auth=False)
+    return deployed_site(tmp_path, monkeypatch, with_auth=False, rolling=True)
 
 
 def assert_refused_alike(terminal, line, words):

@@ -16,7 +16,7 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.features.deploy.start_stop import plan_start
 from etcdctl_remote.observed.state import HostState
 from tests.simulation.builders import deployed_world, desired_cluster, with_host
-from tests.simulation.cluster import ClusterWorld, Machine
+from tests.simulation.cluster import Machine, World
 from tests.unit.engine.rollout.refusals import deploy_refusal
 
 
@@ -25,7 +25,7 @@ def test_refuses_membership_differences(tmp_path: Path) -> None:
     desired = desired_cluster(tmp_path)
     world = deployed_world(desired)
     without_n3 = replace(desired.cluster, nodes=desired.cluster.nodes[:2])
-    same_cluster = ClusterWorld(dict(world.machines), world.acknowledged, led=True, leader="n1")
+    same_cluster = World(dict(world.machines), acknowledged=world.acknowledged, led=True, leader="n1")
     state = same_cluster.observe()
     with pytest.raises(Refused) as caught:
         plan(

@@ -22,7 +22,7 @@ from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.features.recovery import key_source
 from tests.simulation.cluster import Crash
 from tests.simulation.kube_values import Stored, claim_and_volume
-from tests.simulation.kubernetes import KubeEtcd
+from tests.simulation.parts.kubernetes import KubeEtcd
 from tests.unit.features.recovery.kubernetes.namespaces import BASE, OUTSIDE, generated_objects
 from tests.unit.features.recovery.kubernetes.shop import (
     OTHER_SECRET,

@@ -17,7 +17,7 @@ import pytest
 
 from etcdctl_remote.errors import Failed
 from tests.simulation.kube_values import Stored, service
-from tests.simulation.kubernetes import MAX_BYTES
+from tests.simulation.parts.kubernetes import MAX_BYTES
 from tests.unit.features.recovery.kubernetes.namespaces import BASE, OUTSIDE, after_the_plan
 from tests.unit.features.recovery.kubernetes.shop import (
     OTHER_SECRET,

@@ -1,4 +1,4 @@
-"""A world in which data is restored from snapshots, and the previous data is moved aside."""
+"""Data that is restored from snapshots, while the previous data is moved aside."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -16,8 +16,8 @@ from etcdctl_remote.plan.step import Step
 from etcdctl_remote.plan.steps.data import ASIDE
 from etcdctl_remote.plan.steps.restore import IDENTITY as IDENTITY_COPY
 from etcdctl_remote.plan.steps.restore import RAISE, PrepareData, PutBack, SwapData
-from tests.simulation.cluster import ClusterWorld
 from tests.simulation.machine import DATA, IDENTITY, MARKER, Machine
+from tests.simulation.parts.part import Part
 
 TokenAndLog = tuple[str, list[str] | None]
 """A cluster token, and a member's log or None if it has no data."""
@@ -37,10 +37,11 @@ def restored_revision(words: Sequence[str], revision: int) -> int:
 
 
 @dataclass
-class SnapshotWorld(ClusterWorld):
-    """A world with snapshots. The member with the longest log decides what counts as acknowledged."""
+class Snapshots(Part):
+    """With this part, the member with the longest log decides what counts as acknowledged."""
 
-    snapshots: dict[Path, list[str]] = field(default_factory=dict)
+    files: dict[Path, list[str]] = field(default_factory=dict)
+    """The log in each snapshot."""
     restored: dict[str, TokenAndLog] = field(default_factory=dict)
     """The restored data that waits to be swapped in, by host."""
     kept: dict[tuple[str, str], TokenAndLog] = field(default_factory=dict)
@@ -49,6 +50,10 @@ class SnapshotWorld(ClusterWorld):
     """By cluster token or snapshot file: how far its revision is above the length of its log."""
     terms: dict[str, int] = field(default_factory=dict)
     """By cluster token: the Raft term of each restored cluster that has had a leader."""
+    served_as: dict[str, int] = field(default_factory=dict)
+    """By cluster token: the ID of each cluster that has served. New addresses do not change it."""
+    logs_have_real_ids: bool = False
+    """Whether a log names the ID under which its cluster serves. Otherwise its number only tells clusters apart."""
 
     def logs(self, state: ClusterState) -> dict[str, Survivor]:
         """Return where each member's log ends, and which member it belongs to."""
@@ -65,7 +70,7 @@ class SnapshotWorld(ClusterWorld):
                     end=100,
                     crc=0,
                     member=int(name[1:]),
-                    cluster=hash(token) & 0xFFFF,
+                    cluster=self._cluster_in_log(name, token),
                     restored=bool(token),
                 )
                 survivors[name] = Survivor(
@@ -73,33 +78,41 @@ class SnapshotWorld(ClusterWorld):
                 )
         return survivors
 
-    def holds(self) -> list[list[str] | None]:
-        """Return the log in each host's data directory."""
-        return [machine.log for machine in self.machines.values()]
+    def _cluster_in_log(self, name: str, token: str) -> int:
+        if not self.logs_have_real_ids:
+            return hash(token) & 0xFFFF
+        token = token or self.world.machines[name].flag("initial-cluster-token")
+        cluster, _ = self.world.ids(name, token)
+        return self.served_as.get(token, cluster)
 
-    def settle(self) -> None:
-        candidates = self._electable()
-        if candidates and self.leader not in candidates:
-            logs = [each.log or [] for each in self._connected_members(candidates[0])]
-            self.acknowledged = max(logs, key=len)
-        super().settle()
-        if self.leader:
-            self.terms.setdefault(self.machines[self.leader].token, 2)
+    def before_settling(self) -> None:
+        world = self.world
+        candidates = world.electable()
+        if candidates and world.leader not in candidates:
+            logs = [each.log or [] for each in world.connected_members(candidates[0])]
+            world.acknowledged = max(logs, key=len)
 
-    def _do(self, step: Step) -> None:
-        machine = self.machines[step.host]
+    def after_settling(self) -> None:
+        if leader := self.world.machines.get(self.world.leader):
+            self.terms.setdefault(leader.token, 2)
+            token = leader.token or leader.flag("initial-cluster-token")
+            if token not in self.served_as:
+                self.served_as[token], _ = self.world.ids(leader.name, token)
+
+    def do(self, step: Step) -> bool:
+        machine = self.world.machines[step.host]
         match step:
             case SnapshotFromData(into=into, data=data):
                 token, log = self.data_at(step.host, data)
                 assert log is not None
-                self.snapshots[into] = list(log)
+                self.files[into] = list(log)
                 self.raised[into] = self.raised.get(token, 0)
             case EditSnapshot(snapshot=snapshot, into=into):
-                self.snapshots[into] = self.snapshots[snapshot]
+                self.files[into] = self.files[snapshot]
                 self.raised[into] = self.raised.get(snapshot, 0)
             case PrepareData(snapshot=snapshot, words=words):
                 (token,) = (word.partition("=")[2] for word in words if "cluster-token=" in word)
-                log = list(self.snapshots[snapshot])
+                log = list(self.files[snapshot])
                 self.restored[step.host] = token, log
                 revision = restored_revision(words, self.raised.get(snapshot, 0) + len(log))
                 self.raised[token] = revision - len(log)
@@ -108,7 +121,7 @@ class SnapshotWorld(ClusterWorld):
                 is_rerun = (step.host, places.old_data_stamp) in self.kept
                 stamp = places.superseded_stamp if is_rerun else places.old_data_stamp
                 self._swap(machine, stamp, new_data=self.restored.pop(step.host))
-                self._write(machine, [FileSpec(IDENTITY, text.encode())])
+                machine.write([FileSpec(IDENTITY, text.encode())])
                 machine.paths[MARKER] = MARKER_LINK
             case PutBack(places=places) if (step.host, places.old_data_stamp) in self.kept:
                 old_identity = self._delete_aside(machine, places.old_data_stamp)
@@ -120,7 +133,8 @@ class SnapshotWorld(ClusterWorld):
             case PutBack():
                 pass
             case _:
-                super()._do(step)
+                return False
+        return True
 
     def _swap(self, machine: Machine, stamp: str, new_data: TokenAndLog) -> None:
         """Move a machine's data aside under `stamp`, and put `new_data` in its place."""
@@ -128,7 +142,7 @@ class SnapshotWorld(ClusterWorld):
         had_data = machine.log is not None
         self.kept[machine.name, stamp] = machine.token, machine.log
         machine.token, machine.log = new_data
-        self.history.add(machine.name)
+        self.world.history.add(machine.name)
 
         aside = f"{DATA}/{ASIDE}.{stamp}"
         machine.paths[f"{aside}/whole"] = PathState("other")  # marks a folder that has all of the old data
@@ -139,7 +153,7 @@ class SnapshotWorld(ClusterWorld):
 
     def data_at(self, name: str, place: str) -> TokenAndLog:
         """Return the data at a path, which is the data directory or a folder that was moved aside."""
-        machine = self.machines[name]
+        machine = self.world.machines[name]
         stamp = place.partition(f"/{ASIDE}.")[2]
         return self.kept[name, stamp] if stamp else (machine.token, machine.log)
 
