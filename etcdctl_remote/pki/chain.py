@@ -10,6 +10,7 @@ from cryptography.hazmat.primitives import serialization
 from ..desired.inventory.encoding import as_ascii
 
 
+@lru_cache(maxsize=1024)
 def load(pem: bytes) -> tuple[x509.Certificate, ...]:
     """Read every certificate of a PEM file, in its order; ValueError if there is none."""
     return tuple(x509.load_pem_x509_certificates(as_ascii(pem)))

@@ -3,6 +3,7 @@
 import difflib
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
+from functools import lru_cache
 
 from ..desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from ..desired.layout import Layout
@@ -134,8 +135,16 @@ def _file_diff(desired: FileSpec, present: PathState | None) -> str:
         return f"{desired.path}: {present.mode:04o} {present.owner}:{present.group} → {rights}"
     if desired.path.endswith((".crt", ".crl")):
         return f"{desired.path}: {rights} sha256 {desired.sha256[:16]}"
-    before = (present.text or "").splitlines() if present else []
-    after = desired.data.decode("utf-8", "replace").splitlines()
+    before = (present.text or "") if present else ""
     name = desired.path if present else f"{desired.path} (new, {rights})"
-    diff = "\n".join(difflib.unified_diff(before, after, desired.path, name, lineterm="", n=2))
+    diff = _unified_diff(before, desired.data.decode("utf-8", "replace"), desired.path, name)
     return diff or f"{desired.path}: {rights} (only line endings differ)"
+
+
+@lru_cache(maxsize=256)
+def _unified_diff(before: str, after: str, old_name: str, new_name: str) -> str:
+    """Compare two texts. The result is cached, because a run plans the same hosts again and again."""
+    lines = difflib.unified_diff(
+        before.splitlines(), after.splitlines(), old_name, new_name, lineterm="", n=2
+    )
+    return "\n".join(lines)

@@ -75,6 +75,7 @@ def gates(version: Version) -> tuple[str, ...]:
     return tuple(versions.table()["gates"].get(version.minor_version, ()))
 
 
+@cache
 def flag_names(version: Version) -> tuple[str, ...]:
     return tuple(sorted(name for name, flag in flags().items() if flag.known_to(version)))
 

@@ -146,6 +146,7 @@ _QUOTED = frozenset(" \t\"'\\;")
 """The characters for which an argument must be quoted, so that systemd reads it as one argument."""
 
 
+@lru_cache(maxsize=1024)
 def escape_argument(argument: str) -> str:
     """Write one argument of ExecStart so that systemd passes exactly this text.
 
