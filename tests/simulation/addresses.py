@@ -17,10 +17,12 @@ from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, new_deployment
 from tests.simulation.parts.addresses import Addresses
 from tests.simulation.parts.snapshots import Snapshots
+from tests.simulation.shortcuts import take_shortcuts
 
 
 def moved_deployment(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 3) -> Deployment:
     """Return a cluster whose hosts all have new addresses, with an inventory that names the new addresses."""
+    take_shortcuts(monkeypatch)
     deployment = new_deployment(folder, size)
     world = deployment.world
     world.snapshots = Snapshots(world)

@@ -2,6 +2,7 @@
 
 from base64 import b64encode
 from dataclasses import dataclass, replace
+from functools import cache
 from urllib.parse import urlsplit
 
 from etcdctl_remote import scripts
@@ -12,10 +13,10 @@ from etcdctl_remote.features.attach.installation.access import Access
 from etcdctl_remote.features.attach.installation.connections import AttachedConnections, AttachedMember
 from etcdctl_remote.features.attach.installation.installation import AttachedInstallation
 from etcdctl_remote.features.attach.installation.observer import AttachedObserver
-from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.runners import API_SERVER
 from tests.simulation.cluster import World
 from tests.simulation.deployment import SimulatedSession
+from tests.simulation.execution import SerialFleet
 from tests.simulation.fake_hosts import SimulatedObserver, command_result, list_aside
 from tests.simulation.machine import DATA
 from tests.simulation.parts.attached import RUNNER
@@ -67,7 +68,7 @@ def attached_session(cluster, world):
     """Open a session whose inventory has the cluster's original ID, even if a restore has changed that ID."""
     original_id, _ = world.ids(min(world.machines))
     cluster = replace(cluster, managed=False, cluster_id=original_id)
-    fleet = Fleet({name: AttachedHost(name, world) for name in world.machines})
+    fleet = SerialFleet({name: AttachedHost(name, world) for name in world.machines})
     return AttachedSession(
         cluster,
         fleet,
@@ -80,7 +81,12 @@ def attached_session(cluster, world):
 
 
 def found_member(machine):
-    flags = {"name": machine.name, "data-dir": DATA, "initial-advertise-peer-urls": machine.peer}
+    return _found_member(machine.name, machine.peer)
+
+
+@cache
+def _found_member(name, peer):
+    flags = {"name": name, "data-dir": DATA, "initial-advertise-peer-urls": peer}
     return AttachedMember(FoundEtcd(RUNNER, flags), urlsplit("http://127.0.0.1:2379"), Access())
 
 

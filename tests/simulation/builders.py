@@ -13,6 +13,7 @@ from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
 from tests.simulation.cluster import Machine, World, run
+from tests.simulation.prototypes import built_once
 
 INVENTORY = """
 cluster: demo
@@ -22,6 +23,7 @@ settings: {{{settings}}}
 """
 OLD_RELEASE_WARNING = "has known vulnerabilities"
 """The warning that etcd 3.6.14 gets once we know of newer patches. It is removed, so that tests do not age."""
+ISSUED_AT = datetime(2026, 11, 21, tzinfo=UTC)
 FAKE_ARCHIVE = Archive(Path("etcd.tar.gz"), sha256="0" * 64, size=1)
 
 
@@ -31,10 +33,9 @@ def desired_cluster(tmp_path: Path, size: int = 3, settings: str = "") -> Desire
     text = INVENTORY.format(nodes=nodes, settings=settings)
     cluster = reader.parse(text, tmp_path / "inventory.yaml")
     store = Store(tmp_path / "certs")
-    generation = store.prepare(cluster, datetime(2026, 11, 21, tzinfo=UTC))
-    store.save(generation)
+    built_once(("store", text), tmp_path / "certs", lambda: store.save(store.prepare(cluster, ISSUED_AT)))
     # Prepare again from the saved store, so that no certificate counts as newly issued.
-    generation = store.prepare(cluster, datetime(2026, 11, 21, tzinfo=UTC))
+    generation = store.prepare(cluster, ISSUED_AT)
     warnings = tuple(each for each in cluster.warnings if OLD_RELEASE_WARNING not in each)
     cluster = replace(cluster, warnings=warnings)
     return DesiredState(cluster, generation, {"amd64": FAKE_ARCHIVE})

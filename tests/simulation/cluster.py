@@ -25,6 +25,7 @@ import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace
 from datetime import datetime
+from functools import cache
 from typing import TYPE_CHECKING, Any
 
 from etcdctl_remote.desired.host.identity import cluster_id, member_id
@@ -178,7 +179,7 @@ class World:
     def member_ids(self, name: str, token: str) -> dict[str, int]:
         """Return the IDs of members that were founded with this cluster token. If it is empty, the unit on `name` has it."""
         token = token or self.machines[name].flag("initial-cluster-token")
-        return {machine.name: member_id([machine.peer], token) for machine in self.machines.values()}
+        return {machine.name: _founder_id(machine.peer, token) for machine in self.machines.values()}
 
     def ids(self, name: str, token: str = "") -> tuple[int, int]:
         """Return the cluster ID and the member ID of one such member."""
@@ -368,6 +369,11 @@ class World:
         accepted = bool(served_certificate) and machine.takes(port_kind, certificate, self.clock)
         error = "" if accepted else "tls alert bad certificate"
         return Served(served_certificate, accepted, error, sent_tls_alert=not accepted)
+
+
+@cache
+def _founder_id(peer: str, token: str) -> int:
+    return member_id([peer], token)
 
 
 @dataclass

@@ -16,10 +16,10 @@ from etcdctl_remote.plan.events import StepDone
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.journal_entries import journal_path
 from etcdctl_remote.plan.step import Plan
-from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Result
 from tests.simulation.cluster import World
 from tests.simulation.deployment import Deployment, SimulatedSession
+from tests.simulation.execution import SerialFleet
 from tests.simulation.fake_hosts import command_result
 from tests.simulation.parts.databases import MIB, REVISION, Database, Databases
 
@@ -89,5 +89,9 @@ def database_session(deployment: Deployment, owner: str = "", *, registry: bool 
     hosts: dict[str, Any] = {name: DatabaseHost(name, world, owner, registry) for name in world.machines}
     journal = Journal(journal_path(deployment.cluster.source))
     return DatabaseSession(
-        deployment.cluster, Fleet(hosts), journal, UserInterface(tell=deployment.messages.append), world=world
+        deployment.cluster,
+        SerialFleet(hosts),
+        journal,
+        UserInterface(tell=deployment.messages.append),
+        world=world,
     )

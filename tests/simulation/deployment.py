@@ -5,6 +5,7 @@ import zlib
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -28,14 +29,15 @@ from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.journal_entries import journal_path
 from etcdctl_remote.plan.step import Plan
-from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Result
 from tests.simulation.builders import FAKE_ARCHIVE, blank_world
 from tests.simulation.cluster import World, run
 from tests.simulation.consent import unattended_consent
-from tests.simulation.execution import NamedHost
+from tests.simulation.execution import NamedHost, SerialFleet
 from tests.simulation.fake_hosts import PermissiveSession, SimulatedObserver, command_result, list_aside
 from tests.simulation.machine import PKI, Machine
+from tests.simulation.parts.releases import Releases
+from tests.simulation.prototypes import built_once
 
 INVENTORY = """
 cluster: demo
@@ -147,7 +149,7 @@ class Deployment:
         }
         ui = UserInterface(tell=self.messages.append)
         journal = Journal(journal_path(self.cluster.source))
-        return SimulatedSession(self.cluster, Fleet(hosts), journal, ui, self.lost, world=self.world)
+        return SimulatedSession(self.cluster, SerialFleet(hosts), journal, ui, self.lost, world=self.world)
 
     def rotate(
         self,
@@ -219,21 +221,29 @@ class Deployment:
 def new_deployment(
     folder: Path, size: int = 3, *, pki: str = "", settings: str = "", born: datetime | None = None
 ) -> Deployment:
-    """Return a cluster that was deployed at the time `born`, and has one write."""
-    now = datetime.now(UTC)
+    """Return a cluster that was deployed at the time `born`, and has one write. Without `born` it may be a copy."""
     cluster = parse_inventory(folder, size, pki, settings)
+    build = partial(deploy_into_world, cluster, born or datetime.now(UTC))
+    is_usual = not (born or pki)
+    world = built_once(("deployment", size, settings), folder / "certs", build) if is_usual else build()
+    world.clock = datetime.now(UTC)
+    return Deployment(cluster, world)
+
+
+def deploy_into_world(cluster: ClusterSpec, born: datetime, *, with_releases: bool = False) -> World:
+    """Create the store beside the inventory. Return a world in which the cluster was deployed, and has one write."""
     store = Store.beside(cluster)
-    store.save(store.prepare(cluster, born or now))
-    generation = store.prepare(cluster, born or now)
-    desired = DesiredState(cluster, generation, {"amd64": FAKE_ARCHIVE})
+    store.save(store.prepare(cluster, born))
+    desired = DesiredState(cluster, store.prepare(cluster, born), {"amd64": FAKE_ARCHIVE})
     world = blank_world(desired)
-    world.clock = born or now
+    world.clock = born
+    if with_releases:
+        world.releases = Releases(world)
     run(planner.plan(desired, world.observe()), world)
     world.write("first")
-    world.clock = now
     world.done.clear()
     world.reset_run()
-    return Deployment(cluster, world)
+    return world
 
 
 def days_ago(days: int) -> datetime:

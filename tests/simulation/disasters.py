@@ -33,8 +33,8 @@ from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.journal_entries import journal_path
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.data import MoveAside
-from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation.damaged_cluster import Fate, HostWithFiles, time_of
+from tests.simulation.execution import SerialFleet
 from tests.simulation.machine import DATA
 from tests.simulation.member_files import replayed_keys
 from tests.simulation.parts.damage import WRITES, Base, Damage
@@ -63,7 +63,7 @@ class DisasterOperator(Operator):
             if name not in self.deployment.lost
         }
         journal = Journal(journal_path(base_session.cluster.source))
-        session = replace(base_session, fleet=Fleet(hosts), unreachable=unreachable, journal=journal)
+        session = replace(base_session, fleet=SerialFleet(hosts), unreachable=unreachable, journal=journal)
         return _session_limited_to(hosts, session)
 
     def apply_fates(self, *fates):

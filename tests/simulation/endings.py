@@ -54,14 +54,18 @@ def deployed_site(
     terminal = open_terminal(world, folder / "work", monkeypatch)
     nodes = "".join(map(node_line, world.machines))
     text = INVENTORY.format(version=version, auth=str(with_auth).lower())
-    (terminal.folder / "inventory.yaml").write_text(text + nodes)
-    terminal.must("deploy")
-    terminal.must("backup.schedule")
-    world.write("first")
-    if rolling:
-        world.membership.list_founders()
-        spare = blank_machine(f"n{size + 1}")
-        world.machines[spare.name] = spare
+
+    def deploy():
+        (terminal.folder / "inventory.yaml").write_text(text + nodes)
+        terminal.must("deploy")
+        terminal.must("backup.schedule")
+        world.write("first")
+        if rolling:
+            world.membership.list_founders()
+            spare = blank_machine(f"n{size + 1}")
+            world.machines[spare.name] = spare
+
+    terminal.prepare_once(("site", text, size, rolling), deploy)
     return terminal
 
 

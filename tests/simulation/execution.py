@@ -6,7 +6,9 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from etcdctl_remote import scripts
+from etcdctl_remote.errors import Problem
 from etcdctl_remote.plan.step import Plan, Progress, Step
+from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
 from tests.simulation.fake_hosts import command_result
 
@@ -70,6 +72,19 @@ class SimulatedFleet:
         self, work: Callable[[Any], Any], hosts: Collection[str] = (), doing: str = ""
     ) -> dict[str, Any]:
         return {name: work(NamedHost(name)) for name in self.order(hosts)}
+
+
+class SerialFleet(Fleet):
+    """Hosts take turns, so that every run has the same order of steps."""
+
+    def spread(self, items, do, workers=1, meanwhile=lambda: None):
+        results = {}
+        for name, item in items.items():
+            try:
+                results[name] = do(item)
+            except Problem as problem:
+                results[name] = problem
+        return results
 
 
 def simulated_plan(plan: Plan, world: World) -> Plan:

@@ -14,6 +14,7 @@ from tests.simulation import releases
 from tests.simulation.deployment import Deployment, new_deployment, simulated_handshake
 from tests.simulation.releases import release_deployment
 from tests.simulation.settling import skip_settling
+from tests.simulation.shortcuts import take_shortcuts
 from tests.unit.memory_folders import in_memory
 
 
@@ -34,6 +35,7 @@ def tmp_path(tmp_path: Path) -> Iterator[Path]:
 @pytest.fixture
 def make_deployment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Deployment]:
     """Return a factory of deployments whose TLS handshakes happen in the world."""
+    take_shortcuts(monkeypatch)
     numbers = itertools.count()
 
     def build(size: int = 3, **options: Any) -> Deployment:
@@ -53,6 +55,7 @@ def deploy_release(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[
         monkeypatch.setattr(module, "acquire_all_archives", releases.fake_archives)
     monkeypatch.setattr(first_backup, "backup", releases.fake_backup)
     monkeypatch.setattr(restarts, "AGREEMENT", 0.0)
+    take_shortcuts(monkeypatch)
     numbers = itertools.count()
 
     def build(version: str, **options: object) -> Deployment:

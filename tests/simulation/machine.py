@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Mapping, Sequence
+from copy import copy
 from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cache
@@ -60,6 +61,10 @@ class Machine:
     deleted: list[list[str]] = field(default_factory=list)
     """Data directories that are gone for good."""
 
+    def __deepcopy__(self, memo: dict) -> Machine:
+        """Copy only the containers, because what they hold never changes."""
+        return Machine(**{name: copy(value) for name, value in vars(self).items()})
+
     @property
     def unit(self) -> str:
         file_state = self.paths.get(Layout.UNIT)
@@ -67,19 +72,14 @@ class Machine:
 
     def flag(self, name: str) -> str:
         """Return a flag's value in the unit; empty if it is not there."""
-        match = re.search(rf"--(?<!=--){name}=(\S+?)(?:\s|\\|$)", self.unit)
-        # A founder's unit says `new` only until the host has its marker.
-        if match and self.unit.startswith(FOUNDING_ARGUMENTS, match.start()):
-            return "existing" if MARKER in self.paths else "new"
-        return match[1] if match else ""
+        return _flag(self.unit, name, has_marker=MARKER in self.paths)
 
     @property
     def marker(self) -> Marker | None:
         identity = self.paths.get(IDENTITY)
         if MARKER not in self.paths or identity is None or not identity.text:
             return None
-        ids = Identity.decode(identity.text.encode())
-        return Marker(ids.cluster, int(ids.cluster_id, 16), int(ids.member_id, 16), ids.name)
+        return _marker(identity.text)
 
     def data(self) -> Data:
         """The state of the data directory."""
@@ -118,15 +118,7 @@ class Machine:
 
     def installed(self) -> UnitConfig:
         """The settings on the unit's command line."""
-        return UnitConfig(
-            data=self.flag("data-dir"),
-            wal=self.flag("wal-dir").removesuffix("/wal"),
-            config=self.flag("cert-file").removesuffix("/pki/current/server.crt"),
-            etcdctl="/usr/local/bin/etcdctl",
-            endpoint=self.flag("listen-client-urls").partition(",")[0],
-            token=self.flag("initial-cluster-token"),
-            initial_cluster=tuple(filter(None, self.flag("initial-cluster").split(","))),
-        )
+        return _unit_config(self.unit)
 
     # -- files and data ------------------------------------------------------------------------
 
@@ -190,6 +182,34 @@ class Machine:
         return trusts_server and self.takes("client", self.file("etcdctl.crt"), clock)
 
 
+@cache
+def _flag(unit: str, name: str, *, has_marker: bool = True) -> str:
+    match = re.search(rf"--(?<!=--){name}=(\S+?)(?:\s|\\|$)", unit)
+    # A founder's unit says `new` only until the host has its marker.
+    if match and unit.startswith(FOUNDING_ARGUMENTS, match.start()):
+        return "existing" if has_marker else "new"
+    return match[1] if match else ""
+
+
+@cache
+def _unit_config(unit: str) -> UnitConfig:
+    return UnitConfig(
+        data=_flag(unit, "data-dir"),
+        wal=_flag(unit, "wal-dir").removesuffix("/wal"),
+        config=_flag(unit, "cert-file").removesuffix("/pki/current/server.crt"),
+        etcdctl="/usr/local/bin/etcdctl",
+        endpoint=_flag(unit, "listen-client-urls").partition(",")[0],
+        token=_flag(unit, "initial-cluster-token"),
+        initial_cluster=tuple(filter(None, _flag(unit, "initial-cluster").split(","))),
+    )
+
+
+@cache
+def _marker(identity: str) -> Marker:
+    ids = Identity.decode(identity.encode())
+    return Marker(ids.cluster, int(ids.cluster_id, 16), int(ids.member_id, 16), ids.name)
+
+
 def blank_machine(name: str) -> Machine:
     """Return a host on which nothing is installed. The host nN has the address 10.0.0.N."""
     return Machine(name, f"https://10.0.0.{name[1:]}:2380")
@@ -199,21 +219,26 @@ def blank_machines(size: int = 3) -> dict[str, Machine]:
     return {f"n{number}": blank_machine(f"n{number}") for number in range(1, size + 1)}
 
 
-@cache
 def is_trusted(certificate: str, bundle: str, clock: datetime | None) -> bool:
     """Whether a certificate chains to a CA of this bundle. Without `clock`, validity periods are ignored."""
+    return any(clock is None or start <= clock < end for start, end in _trusted_periods(certificate, bundle))
+
+
+@cache
+def _trusted_periods(certificate: str, bundle: str) -> list[tuple[datetime, datetime]]:
+    """For each CA of the bundle that the certificate chains to: from when to when both are valid."""
     if not certificate:
-        return False
-    leaf = x509.load_pem_x509_certificate(certificate.encode())
-    return any(
-        chain.leads_to(leaf, chain.load(certificate.encode()), [root])
-        and all(is_valid_at(each, clock) for each in (leaf, root))
+        return []
+    carried = chain.load(certificate.encode())
+    leaf = carried[0]
+    return [
+        (
+            max(leaf.not_valid_before_utc, root.not_valid_before_utc),
+            min(leaf.not_valid_after_utc, root.not_valid_after_utc),
+        )
         for root in x509.load_pem_x509_certificates(bundle.encode())
-    )
-
-
-def is_valid_at(certificate: x509.Certificate, clock: datetime | None) -> bool:
-    return clock is None or certificate.not_valid_before_utc <= clock < certificate.not_valid_after_utc
+        if chain.leads_to(leaf, carried, [root])
+    ]
 
 
 def can_link(first: Machine, second: Machine, clock: datetime | None) -> bool:

@@ -1,6 +1,7 @@
 """What an observation sees of a host, before the world's parts add their facts."""
 
 from collections.abc import Mapping
+from functools import cache
 from typing import TYPE_CHECKING
 
 from etcdctl_remote.desired.host.identity import cluster_id
@@ -56,14 +57,16 @@ def _endpoint(world: World, machine: Machine, ids: Mapping[str, int], has_leader
 def _members(world: World, ids: Mapping[str, int]) -> tuple[Member, ...]:
     """Return the member list. A member that has never started has published no client URL."""
     return tuple(
-        Member(
-            id=ids[m.name],
-            name=m.name,
-            peer_urls=(m.peer,),
-            client_urls=(m.peer.replace("2380", "2379"),) if m.name in world.history else (),
-        )
-        for m in world.machines.values()
+        listed_member(ids[name], name, machine.peer, has_started=name in world.history)
+        for name, machine in world.machines.items()
     )
+
+
+@cache
+def listed_member(id: int, name: str, peer: str, *, has_started: bool, learner: bool = False) -> Member:
+    """Return a line of the member list. It is cached, because planners compare the hosts' lists very often."""
+    client_urls = (peer.replace("2380", "2379"),) if has_started else ()
+    return Member(id=id, name=name, peer_urls=(peer,), client_urls=client_urls, learner=learner)
 
 
 def wire(world: World, machine: Machine, ids: Mapping[str, int]) -> Wire:

@@ -51,11 +51,19 @@ class Calendar:
 def deployed_calendar(folder: Path, monkeypatch, sections: str = "") -> Calendar:
     """Deploy three members with two clients. `sections` are added to the inventory."""
     calendar = blank_calendar(folder, monkeypatch)
-    nodes = "".join(map(node_line, calendar.terminal.world.machines))
+    terminal = calendar.terminal
+    nodes = "".join(map(node_line, terminal.world.machines))
     text = INVENTORY.format(version="3.6.14", auth="true") + nodes + sections
-    (calendar.terminal.folder / "inventory.yaml").write_text(text)
-    calendar.terminal.edit("hosts: [app1]", "hosts: [app1], reload: systemctl reload billing")
-    calendar.terminal.must("deploy")
+
+    def deploy():
+        (terminal.folder / "inventory.yaml").write_text(text)
+        terminal.edit("hosts: [app1]", "hosts: [app1], reload: systemctl reload billing")
+        terminal.must("deploy")
+
+    if sections:  # they may name places outside the folder, which a copy would lack
+        deploy()
+    else:
+        terminal.prepare_once("calendar", deploy)
     return calendar
 
 

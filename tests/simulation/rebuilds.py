@@ -42,6 +42,7 @@ from tests.simulation.deployment import Deployment, new_deployment
 from tests.simulation.parts.attached import Attached
 from tests.simulation.parts.snapshots import Snapshots
 from tests.simulation.settling import skip_settling
+from tests.simulation.shortcuts import take_shortcuts
 
 RESTORE = rebuild_policy("restore", outdated=False)  # as without the flag `--outdated`
 LOG_READERS = (
@@ -158,6 +159,7 @@ class Operator:
 
 def new_operator(installation, folder, monkeypatch, size=3):
     """Deploy a cluster and return its `Operator`. `installation` is "ours" or "attached"."""
+    take_shortcuts(monkeypatch)
     deployment = new_deployment(folder, size)
     snapshots = {folder / "old": ["first"], folder / "other": ["other"]}
     for path in snapshots:

@@ -2,22 +2,19 @@
 
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.engine.releases.acquire import Archive
-from etcdctl_remote.engine.rollout import planner
-from etcdctl_remote.engine.rollout.desired_state import DesiredState
 from etcdctl_remote.engine.session.progress import StageReporter
 from etcdctl_remote.features.backups.publish import SavedBackup, SnapshotFile, publish
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.pki.store import Store
-from tests.simulation.builders import FAKE_ARCHIVE, blank_world
-from tests.simulation.cluster import run
-from tests.simulation.deployment import INVENTORY, Deployment
-from tests.simulation.parts.releases import Releases
+from tests.simulation.builders import FAKE_ARCHIVE
+from tests.simulation.deployment import INVENTORY, Deployment, deploy_into_world
+from tests.simulation.prototypes import built_once
 from tests.unit.features.backups.backup_files import snapshot_bytes, with_checksums
 from tests.unit.features.backups.stored.manifests import manifest
 
@@ -29,17 +26,9 @@ def release_deployment(folder: Path, version: str, size: int = 3, settings: str 
     path = folder / "inventory.yaml"
     path.write_text(text, encoding="utf-8")
     cluster = reader.load(path)
-    now = datetime.now(UTC)
-    store = Store.beside(cluster)
-    store.save(store.prepare(cluster, now))
-    desired = DesiredState(cluster, store.prepare(cluster, now), {"amd64": FAKE_ARCHIVE})
-    world = blank_world(desired)
-    world.clock = now
-    world.releases = Releases(world)
-    run(planner.plan(desired, world.observe()), world)
-    world.write("first")
-    world.done.clear()
-    world.reset_run()
+    build = partial(deploy_into_world, cluster, datetime.now(UTC), with_releases=True)
+    world = built_once(("release", text), folder / "certs", build)
+    world.clock = datetime.now(UTC)
     return Deployment(cluster, world)
 
 

@@ -11,8 +11,8 @@ import pkgutil
 import re
 import shlex
 import shutil
-import tempfile
-from collections.abc import Callable, Iterable
+import stat
+from collections.abc import Callable, Hashable, Iterable
 from contextlib import nullcontext, redirect_stderr, redirect_stdout
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
@@ -34,14 +34,14 @@ from etcdctl_remote.engine.rollout import apply, canary
 from etcdctl_remote.engine.rollout.trials import new_certificates
 from etcdctl_remote.engine.session import observer as observer_module
 from etcdctl_remote.engine.session.observer import Observer
-from etcdctl_remote.errors import Problem, Unreachable
+from etcdctl_remote.errors import Unreachable
 from etcdctl_remote.features.auth import admin
 from etcdctl_remote.features.certificates import revocation_check
 from etcdctl_remote.features.certificates.acceptance import Acceptance
 from etcdctl_remote.features.status import log_events
 from etcdctl_remote.observed.host.findings import CheckResult, Grade
 from etcdctl_remote.observed.member.answers import MemberConnections
-from etcdctl_remote.pki import crl, reading
+from etcdctl_remote.pki import crl
 from etcdctl_remote.plan import execute
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.tasks.collection import all_tasks
@@ -50,9 +50,13 @@ from etcdctl_remote.tasks.runner.inventory_choice import ENVIRONMENT
 from tests.simulation.accounts import EtcdConnection, accounts_in
 from tests.simulation.builders import FAKE_ARCHIVE
 from tests.simulation.cluster import SimulatedClock, World
+from tests.simulation.execution import SerialFleet
+from tests.simulation.folder_copies import Entry, FolderCopy
 from tests.simulation.machine import PKI, Machine
 from tests.simulation.parts.site import ClientHost, Site
+from tests.simulation.prototypes import built_once
 from tests.simulation.settling import skip_settling
+from tests.simulation.shortcuts import take_shortcuts
 from tests.simulation.site import common_name
 
 CONTEXT = Context()
@@ -79,7 +83,7 @@ class Moment:
 
     title: str
     world: World = field(repr=False)
-    folder: Path = field(repr=False)
+    folder: FolderCopy = field(repr=False)
 
 
 @dataclass
@@ -129,14 +133,22 @@ class Terminal:
         inventory.write_text(inventory.read_text().replace(old, new))
 
     def save(self, title: str = "") -> Moment:
-        copy = Path(tempfile.mkdtemp(dir=self.folder.parent))
-        shutil.copytree(self.folder, copy, symlinks=True, dirs_exist_ok=True)
-        return Moment(title, deepcopy(self.world), copy)
+        return Moment(title, deepcopy(self.world), FolderCopy.of(self.folder))
 
     def return_to(self, moment: Moment) -> None:
         self.world = deepcopy(moment.world)
         shutil.rmtree(self.folder)
-        shutil.copytree(moment.folder, self.folder, symlinks=True)
+        moment.folder.write_to(self.folder)
+
+    def prepare_once(self, recipe: Hashable, prepare: Callable[[], object]) -> None:
+        """Let `prepare` fill the blank world and the empty folder, or copy what it has left in an earlier test."""
+
+        def build() -> World:
+            prepare()
+            return self.world
+
+        self.world = built_once(recipe, self.folder, build)
+        self.transcript.clear()
 
     def kill_points(self, line: str) -> list[Moment]:
         """Run a task to its end. Return the distinct states that a kill before or after each step would have left."""
@@ -144,12 +156,13 @@ class Terminal:
         saved_states = []
 
         def save(title: str) -> None:
-            files = {path: path.read_bytes() for path in self.folder.rglob("*") if _is_state(path)}
+            folder = FolderCopy.of(self.folder)
+            files = [entry for entry in folder.entries if _is_state(entry)]
             steps_done = len(self.world.done)
             state = steps_done, files
             if state not in saved_states:
                 saved_states.append(state)
-                moments.append(self.save(title))
+                moments.append(Moment(title, deepcopy(self.world), folder))
 
         self.at_step = save
         self.must(line)
@@ -162,9 +175,9 @@ class Terminal:
         self.at_step(f"after {step.host}: {step}")
 
 
-def _is_state(path: Path) -> bool:
+def _is_state(entry: Entry) -> bool:
     """Whether a file can affect a later run. The journal, which is a .jsonl file, is left out."""
-    return path.is_file() and path.suffix != ".jsonl"
+    return stat.S_ISREG(entry.mode) and not entry.name.endswith(".jsonl")
 
 
 def _call(line: str) -> None:
@@ -172,19 +185,6 @@ def _call(line: str) -> None:
     task = all_tasks()[words[0]]
     (parsed,) = Parser([ParserContext(words[0], args=task.get_arguments())]).parse_argv(words)
     task(CONTEXT, **parsed.as_kwargs)
-
-
-class SerialFleet(Fleet):
-    """Hosts take turns, so that every run has the same order of steps."""
-
-    def spread(self, items, do, workers=1, meanwhile=lambda: None):
-        results = {}
-        for name, item in items.items():
-            try:
-                results[name] = do(item)
-            except Problem as problem:
-                results[name] = problem
-        return results
 
 
 def site_world(machines: dict[str, Machine], clients: Iterable[str] = ()) -> World:
@@ -200,24 +200,10 @@ def open_terminal(world: World, folder: Path, monkeypatch: pytest.MonkeyPatch) -
     skip_settling(monkeypatch)
     monkeypatch.setenv(ENVIRONMENT, str(folder / "inventory.yaml"))
     monkeypatch.setenv("XDG_CACHE_HOME", str(folder.parent / "cache"))
-    _remember_certificates(monkeypatch.setattr)
+    take_shortcuts(monkeypatch)
     for connect in (_connect_hosts, _connect_steps, _connect_etcd, _connect_checks, _answer_questions):
         connect(terminal, monkeypatch.setattr)
     return terminal
-
-
-def _remember_certificates(patch) -> None:
-    """Read the nodes' certificates of a generation once, because a task loads the store dozens of times."""
-    read_pairs = reading._read_pairs
-    cache = {}
-
-    def read_cached(directory: Path):
-        key = directory, (directory / reading.META).stat().st_mtime_ns
-        if key not in cache:
-            cache[key] = list(read_pairs(directory))
-        return cache[key]
-
-    patch(reading, "_read_pairs", read_cached)
 
 
 def _connect_hosts(terminal: Terminal, patch) -> None:

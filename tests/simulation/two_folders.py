@@ -202,11 +202,15 @@ def two_folders(folder: Path, monkeypatch, *, releases: bool = True) -> TwoFolde
     site = TwoFolders(blank_calendar(folder, monkeypatch))
     if releases:
         site.world.releases = Releases(site.world)
-    for name, identity in IDENTITIES.items():
-        (site.root / name).write_text(str(identity))
-    site.world.site.clients["app2"] = ClientHost()
-    site.deploy({})
-    site.world.write("first")
-    site.write("cron", {})
-    assert site.findings() == []
+
+    def deploy():
+        for name, identity in IDENTITIES.items():
+            (site.root / name).write_text(str(identity))
+        site.world.site.clients["app2"] = ClientHost()
+        site.deploy({})
+        site.world.write("first")
+        site.write("cron", {})
+        assert site.findings() == []
+
+    site.terminal.prepare_once(("two folders", releases), deploy)
     return site

@@ -15,6 +15,7 @@ from etcdctl_remote.observed.state import HostState, quorum
 from etcdctl_remote.plan.step import Step
 from etcdctl_remote.plan.steps.membership import JoinAsLearner, MoveMember, PromoteMember, RemoveMember
 from tests.simulation.machine import Machine
+from tests.simulation.observation import listed_member
 from tests.simulation.parts.part import Part
 
 CHANGES = JoinAsLearner | MoveMember | PromoteMember | RemoveMember
@@ -88,13 +89,7 @@ class Membership(Part):
 
     def listing(self) -> tuple[Member, ...]:
         members = (
-            Member(
-                id=entry.id,
-                name=entry.name,
-                peer_urls=(entry.peer,),
-                client_urls=(entry.peer.replace("2380", "2379"),) if entry.started else (),
-                learner=entry.learner,
-            )
+            listed_member(entry.id, entry.name, entry.peer, has_started=entry.started, learner=entry.learner)
             for entry in self.roster.values()
         )
         return tuple(sorted(members, key=lambda member: member.id))
@@ -229,11 +224,11 @@ class Membership(Part):
         if not self.roster:
             return host
         own_entry = self.entry(machine.name)
-        host = replace(host, halting=machine.halting)
+        changes = {"halting": machine.halting}
         if host.ids_in_log:  # a new peer URL changes no ID in a log
             _, id_from_peer_url = host.ids_in_log
             member = self.member_id_on.get(machine.name, id_from_peer_url)
-            host = replace(host, ids_in_log=(self.cluster, member))
+            changes["ids_in_log"] = self.cluster, member
         leader = self.entry(self.world.leader) if self.world.leader else None
         if host.endpoint and own_entry:
             leader_id = leader.id if leader and host.endpoint.leader else 0
@@ -245,14 +240,14 @@ class Membership(Part):
                 learner=own_entry.learner,
             )
             listed = self.listing() if host.members is not None and not own_entry.learner else None
-            host = replace(host, endpoint=endpoint, members=listed)
+            changes |= {"endpoint": endpoint, "members": listed}
         else:
-            host = replace(host, endpoint=None, members=None)
+            changes |= {"endpoint": None, "members": None}
         if host.wire and host.wire.links is not None:
             linked_ids = {
                 peer_entry.id
                 for m in self.world.connected_members(machine.name)
                 if (peer_entry := self.entry(m.name)) and peer_entry is not own_entry
             }
-            host = replace(host, wire=replace(host.wire, links=frozenset(linked_ids)))
-        return host
+            changes["wire"] = replace(host.wire, links=frozenset(linked_ids))
+        return replace(host, **changes)

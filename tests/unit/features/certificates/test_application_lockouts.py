@@ -401,7 +401,7 @@ def test_replacement_of_an_imported_ca_stops_for_applications_that_the_store_nev
 ):
     with monkeypatch.context() as other_tool:
         other_tool.setattr(authority, "_name_suffix", lambda serial: " of another tool")
-        deployment = make_deployment()
+        deployment = make_deployment(born=datetime.now(UTC))  # no copy would have that name
     issue_certificate(deployment, tmp_path / "known", name="known")
 
     for reached in (State.TRUST_BOTH, State.NEW_LEAVES):

@@ -5,6 +5,7 @@ import pytest
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.features.releases import first_backup
 from tests.simulation.endings import advice_of_status, commands_in, deployed_site, node_line
+from tests.simulation.folder_copies import FolderCopy
 from tests.unit.features.converge.commits import add, check_out, inventory_of, retire
 
 pytestmark = pytest.mark.slow
@@ -66,7 +67,7 @@ def test_the_keys_are_named_until_the_host_is_clean_whatever_runs_meanwhile(term
 @pytest.mark.parametrize("is_marked", [False, True])
 def test_a_removed_host_with_an_old_etcd_is_no_change_of_version(terminal, is_marked):
     terminal.world.site.take_away("n3")
-    old_store = terminal.save().folder / "certs"
+    old_store = FolderCopy.of(terminal.folder / "certs")
     add(terminal, "n4")
     retire(terminal, "n3")
     terminal.edit("3.6.14", "3.6.18")
@@ -74,7 +75,7 @@ def test_a_removed_host_with_an_old_etcd_is_no_change_of_version(terminal, is_ma
     terminal.world.site.bring_back("n3")
     if is_marked:  # a folder whose store still has n3 visits its host
         (terminal.folder / "certs").rename(terminal.folder / "newer")
-        old_store.rename(terminal.folder / "certs")
+        old_store.write_to(terminal.folder / "certs")
     else:
         terminal.edit("  n3: {address: 10.0.0.3, remove: true}\n", node_line("n3"))
 
