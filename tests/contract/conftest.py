@@ -42,6 +42,14 @@ def ssh_config(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return config
 
 
+@pytest.fixture(autouse=True, scope="module")
+def lazy_garbage_collection() -> Iterator[None]:
+    """Let etcd and etcdctl start without collecting garbage, which takes a third of their time."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("GOGC", "400")
+        yield
+
+
 @pytest.fixture
 def long_timeouts(monkeypatch: pytest.MonkeyPatch) -> None:
     """Raise the gateway's timeouts, so that a slow member does not count as hanging."""

@@ -15,6 +15,12 @@ SECONDS = PATIENCE
 SEGMENT = "member/wal/0000000000000000-0000000000000000.wal"
 
 
+def member_environment() -> dict[str, str]:
+    """Return the variables for an etcd: none of the tester's, which could be settings."""
+    inherited = {name: os.environ[name] for name in ("PATH", "GOGC") if name in os.environ}
+    return {**inherited, "ETCD_UNSUPPORTED_ARCH": "arm64"}
+
+
 @contextmanager
 def running_etcd(
     programs: Path, data: Path, *extra_flags: str
@@ -34,7 +40,7 @@ def running_etcd(
         "--election-timeout=100",
         *extra_flags,
     )
-    env = {"PATH": os.environ["PATH"], "ETCD_UNSUPPORTED_ARCH": "arm64"}
+    env = member_environment()
     with (data.parent / "log").open("wb") as log:
         process = subprocess.Popen([str(programs / "etcd"), *flags], stdout=log, stderr=log, env=env)
     try:

@@ -11,8 +11,12 @@ import sys
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from moto.moto_server.werkzeug_app import DomainDispatcherApplication, MotoRequestHandler, create_backend_app
-from werkzeug.serving import run_simple
+lazy from moto.moto_server.werkzeug_app import (
+    DomainDispatcherApplication,
+    MotoRequestHandler,
+    create_backend_app,
+)
+lazy from werkzeug.serving import run_simple
 
 LOCKED = "locked"
 """The bucket that locks every new object for a day."""

@@ -4,14 +4,17 @@ import getpass
 import os
 import shutil
 import signal
-import socket
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
+
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
+from tests.contract.processes import all_pids, command_line, parent
 from tests.ports import free_port
 from tests.waiting import PATIENCE, until
 
@@ -35,8 +38,19 @@ SetEnv SHLVL=5
 
 
 def make_key(path: Path, passphrase: str = "", kind: str = "ed25519") -> Path:
-    """Make a key pair with ssh-keygen, as an operator does."""
-    subprocess.run(["ssh-keygen", "-q", "-t", kind, "-N", passphrase, "-f", str(path)], check=True)
+    """Make a key pair with ssh-keygen, as an operator does. It is as cheap to make and to open as possible."""
+    cheap = ["-a", "1", "-b", "2048"] if kind == "rsa" else ["-a", "1"]
+    subprocess.run(["ssh-keygen", "-q", "-t", kind, *cheap, "-N", passphrase, "-f", str(path)], check=True)
+    return path
+
+
+def _quick_key(path: Path) -> Path:
+    """Make a key pair like `make_key`, without starting a program: hundreds of servers need two each."""
+    key = Ed25519PrivateKey.generate()
+    path.touch(0o600)
+    path.write_bytes(key.private_bytes(Encoding.PEM, PrivateFormat.OpenSSH, NoEncryption()))
+    public_key = key.public_key().public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH)
+    path.with_name(f"{path.name}.pub").write_bytes(public_key + b"\n")
     return path
 
 
@@ -70,21 +84,15 @@ class Sshd:
         return f"[127.0.0.1]:{self.port}"
 
     def start(self) -> None:
-        """Start sshd, and wait until it sends its banner. It then has no session, so tests can count them."""
+        """Start sshd, and wait for its PID file, which it writes once it listens."""
+        pid_file = self.folder / "sshd.pid"
+        pid_file.unlink(missing_ok=True)
         config = self.folder / "sshd_config"
         first = "\n".join(self.options)
         text = CONFIG.format(port=self.port, host_key=self.host_key, folder=self.folder)
         config.write_text(f"{first}\n{text}")
         self.process = subprocess.Popen([SSHD, "-D", "-f", str(config), "-E", str(self.folder / "sshd.log")])
-        until(self.greets, (self.folder / "sshd.log").read_text)
-        until(lambda: not self.sessions(), "the session of the greeting stays")
-
-    def greets(self) -> bool:
-        try:
-            with socket.create_connection(("127.0.0.1", self.port), timeout=1) as connection:
-                return connection.recv(4) == b"SSH-"
-        except OSError:
-            return False
+        until(pid_file.exists, (self.folder / "sshd.log").read_text)
 
     def trust(self) -> None:
         """Add the server's host key to the client's known_hosts."""
@@ -98,8 +106,11 @@ class Sshd:
 
     def _session_processes(self) -> list[int]:
         """The sessions, and the children to which they hand the connection of a user other than root."""
-        sessions = self.sessions()
-        return sessions + [pid for pid in children(*sessions) if command_line(pid).startswith(b"sshd")]
+        assert self.process is not None
+        parents = {pid: parent(pid) for pid in all_pids()}
+        sessions = [pid for pid in parents if parents[pid] == self.process.pid]
+        below = [pid for pid in parents if parents[pid] in sessions]
+        return sessions + [pid for pid in below if command_line(pid).startswith(b"sshd")]
 
     def signal_sessions(self, number: int) -> None:
         """Send a signal to every process that serves a connection. One may exit meanwhile."""
@@ -131,29 +142,8 @@ class Sshd:
         return ClusterSpec("demo", Version(3, 6, 14), nodes, self.folder / "inventory.yaml")
 
 
-def pids() -> list[int]:
-    return [int(path.name) for path in Path("/proc").iterdir() if path.name.isdigit()]
-
-
-def parent(pid: int) -> int:
-    """The parent of a process; 0 once it is gone."""
-    try:
-        # The file begins with `PID (NAME) STATE PARENT`.
-        return int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[1])
-    except OSError:
-        return 0
-
-
 def children(*parents: int) -> list[int]:
-    return [pid for pid in pids() if parent(pid) in parents]
-
-
-def command_line(pid: int) -> bytes:
-    """Return a process's command line; empty once it is gone."""
-    try:
-        return Path(f"/proc/{pid}/cmdline").read_bytes()
-    except OSError:
-        return b""
+    return [pid for pid in all_pids() if parent(pid) in parents]
 
 
 def signal_all(pid: int, number: int) -> None:
@@ -171,7 +161,11 @@ def running(folder: Path, *options: str) -> Iterator[Sshd]:
     if os.getuid() == 0:
         Path("/run/sshd").mkdir(exist_ok=True)
     server = Sshd(
-        folder, make_key(folder / "user"), make_key(folder / "host"), folder / "known_hosts", tuple(options)
+        folder,
+        _quick_key(folder / "user"),
+        _quick_key(folder / "host"),
+        folder / "known_hosts",
+        tuple(options),
     )
     (folder / "authorized_keys").write_text(public(server.key) + "\n")
     server.start()

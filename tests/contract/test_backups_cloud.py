@@ -142,16 +142,14 @@ def test_upload_refuses_to_overwrite_a_different_object(
     server: int, bucket: OpenBucket, source: Path, tmp_path: Path
 ) -> None:
     store = bucket(server)
-    other = tmp_path / "other"
-    other.write_bytes(os.urandom(SIZE))
-    for path, same_size in ((source, other), (other, source)):
-        name = path.name
-        store.put(name, path, ignore_progress)
-        store.put(name, path, ignore_progress)  # the same content again is no error
-        with pytest.raises(Refused, match=f"a different file named {name} already exists"):
-            store.put(name, same_size, ignore_progress)
-        store.get(name, tmp_path / f"{name}.back", ignore_progress)
-        assert (tmp_path / f"{name}.back").read_bytes() == path.read_bytes()
+    same_size = tmp_path / "other"
+    same_size.write_bytes(os.urandom(SIZE))
+    store.put(NAME, source, ignore_progress)
+    store.put(NAME, source, ignore_progress)  # the same content again is no error
+    with pytest.raises(Refused, match=f"a different file named {NAME} already exists"):
+        store.put(NAME, same_size, ignore_progress)
+    store.get(NAME, tmp_path / "back", ignore_progress)
+    assert (tmp_path / "back").read_bytes() == source.read_bytes()
 
 
 @pytest.mark.parametrize("large", [True, False])

@@ -24,7 +24,8 @@ from tests.waiting import PATIENCE, until
 
 from .connections import Connect
 from .lock_holders import SINCE, await_lock, has_waiter, holding_lock, lock_path, try_to_lock
-from .sshd import Sshd, children, command_line
+from .processes import command_line
+from .sshd import Sshd, children
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root takes the lock")
 

@@ -105,7 +105,9 @@ def test_encrypted_key_in_the_agent_needs_no_passphrase(
     add_to_agent(agent, key)
     # Encrypt the file only now, so that ssh-add did not ask. Without the .pub file, we must find the public key in it.
     subprocess.run(
-        ["ssh-keygen", "-q", "-p", "-P", "", "-N", "secret", "-f", str(key)], check=True, capture_output=True
+        ["ssh-keygen", "-q", "-p", "-a", "1", "-P", "", "-N", "secret", "-f", str(key)],
+        check=True,
+        capture_output=True,
     )
     key.with_name("locked.pub").unlink()
     os.environ["SSH_AUTH_SOCK"] = str(agent)

@@ -1,7 +1,6 @@
 """One real etcd member on loopback that serves TLS with our certificates."""
 
 import json
-import os
 import signal
 import socket
 import subprocess
@@ -19,6 +18,7 @@ from etcdctl_remote.plan.events import Event
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.tunnels import SshTunnel
 from etcdctl_remote.values.secret import Secret
+from tests.contract.plain_member import member_environment
 from tests.ports import free_port
 from tests.waiting import PATIENCE, until
 
@@ -76,7 +76,7 @@ class TlsMember:
         """Run etcdctl, and return its output; empty if it fails."""
         pki = self.place / "pki"
         env = {
-            "PATH": os.environ["PATH"],
+            **member_environment(),
             "ETCDCTL_API": "3",
             "ETCDCTL_ENDPOINTS": f"https://127.0.0.1:{self.cluster.ports.client}",
             "ETCDCTL_CACERT": str(pki / "ca.crt"),
@@ -117,7 +117,7 @@ def running_member(programs: Path, place: Path, version: str, *flags: str) -> It
             [str(programs / "etcd"), *tls_flags(pki, place / "data", ports), *flags],
             stdout=log,
             stderr=log,
-            env={"PATH": os.environ["PATH"], "ETCD_UNSUPPORTED_ARCH": "arm64"},
+            env=member_environment(),
         )
     member = TlsMember(programs, place, cluster, process)
     try:
