@@ -15,6 +15,7 @@ from typing import Unpack
 
 import pytest
 from hypothesis import HealthCheck, is_hypothesis_test, settings
+from hypothesis.internal.entropy import deterministic_PRNG
 
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.features.lab import access
@@ -66,6 +67,9 @@ def pytest_itemcollected(item: pytest.Function) -> None:
 
 def pytest_sessionstart() -> None:
     """Look for no garbage while modules and tests are collected: they all live until the end."""
+    # Hypothesis registers its source of randomness at the first use, and warns if the owner is frozen by then.
+    with deterministic_PRNG():
+        pass
     gc.disable()
 
 
