@@ -6,13 +6,17 @@ unexport PYTHONDONTWRITEBYTECODE
 BIN := .venv/bin
 WORKERS ?= 2
 PYTEST := $(BIN)/pytest -n $(WORKERS)
-# Property tests count as slow: in a new checkout, Hypothesis needs seconds before its first example.
-SLOW := (slow or hypothesis)
-QUICK := not $(SLOW) and not long
+# A warning is an error, except for files that a test leaves open, and for what strace may not see in a container.
+STRICT := -W error -W ignore::ResourceWarning -W "default:syncs are not checked"
+# Hypothesis' plugin would read all source files, although no property test runs.
+QUICK := -q $(STRICT) -p no:hypothesispytest -m "not slow and not long"
+# The parts of `make test` keep a few cores busy by themselves. Workers would only collect the same tests again.
+TEST_WORKERS := $(if $(filter 1 2 3,$(shell nproc)),0,$(WORKERS))
 # `make check` runs the gate's mutation tests only if the gate or its tests have changed since they last passed.
 GATE_CHANGED := $(shell sha256sum --check --status tests/matrix/gate/noticed.sha256 2>/dev/null || echo yes)
 # shellcheck reads the scripts in lib/ through the scripts that include them.
 SCRIPTS := $(shell find etcdctl_remote tests/lab -name '*.sh' -not -path '*/lib/*')
+LIBRARIES := $(shell find etcdctl_remote tests/lab -name lib -o -path '*/lib/*.sh')
 FIRST_CLUSTER := tests/journeys/test_first_cluster.py
 # The longest journeys start first, so that the workers end at about the same time.
 LONGEST := $(patsubst %,tests/journeys/test_%.py,members adopt upgrade)
@@ -50,7 +54,7 @@ demo:
 
 test:
 	@scripts/setup test
-	@$(BIN)/python -m tests.parts lint unit contract --on-nodes first-cluster
+	@WORKERS=$(TEST_WORKERS) $(BIN)/python -m tests.parts lint unit contract --on-nodes first-cluster
 
 check:
 	@scripts/setup test
@@ -61,26 +65,32 @@ lint:
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	shfmt --indent 2 --case-indent --diff etcdctl_remote/scripts $(filter-out %/lab/scripts,$(wildcard etcdctl_remote/features/*/scripts))
-	@echo shellcheck
-	@shellcheck --check-sourced $(SCRIPTS)
+	@$(MAKE) --silent .shellcheck_passed
 	$(BIN)/mypy
 	$(BIN)/lint-imports
 
+# Checks the scripts that have changed since the last pass, or all if anything else has changed.
+.shellcheck_passed: $(SCRIPTS) $(LIBRARIES) .shellcheckrc $(shell command -v shellcheck)
+	@echo shellcheck
+	@touch $@.new
+	@shellcheck --check-sourced $(if $(filter-out $(SCRIPTS),$?),$(SCRIPTS),$?)
+	@mv $@.new $@
+
 unit:
 	@scripts/setup tools
-	$(PYTEST) -q -m "$(QUICK)" tests/unit
+	$(PYTEST) $(QUICK) tests/unit
 
 contract:
 	@scripts/setup test
-	$(PYTEST) -q -m "$(QUICK)" tests/contract
+	$(PYTEST) $(QUICK) tests/contract
 
 first-cluster:
 	@scripts/setup demo
-	$(BIN)/pytest -q $(FIRST_CLUSTER)
+	$(BIN)/pytest -q $(STRICT) $(FIRST_CLUSTER)
 
 slow:
 	@scripts/setup test
-	$(PYTEST) -q -m "$(SLOW) and not long" tests/contract tests/unit
+	$(PYTEST) -q $(STRICT) -m "slow and not long" tests/contract tests/unit
 
 journeys:
 	@scripts/setup check
@@ -153,6 +163,6 @@ lock:
 
 clean:
 	@if [ -x $(BIN)/invoke ]; then $(BIN)/invoke lab.down --name demo || true; fi
-	rm -rf .venv .lab/demo build dist .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
+	rm -rf .venv .lab/demo build dist .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache .shellcheck_passed*
 	rmdir .lab 2>/dev/null || true
 	find . -name __pycache__ -not -path './.git/*' -prune -exec rm -rf {} +
