@@ -1,7 +1,16 @@
-"""Parse and walk each source text once: a dozen tests search the whole package, which takes seconds."""
+"""Read, parse and walk each source text once: a dozen tests search the whole package, which takes seconds."""
 
 import ast
 from functools import cache
+from pathlib import Path
+
+PACKAGE = Path(__file__).parents[2] / "etcdctl_remote"
+
+
+@cache
+def package_sources():
+    """Map the path of each module, such as `pki/store.py`, to its text."""
+    return {str(path.relative_to(PACKAGE)): path.read_text("utf-8") for path in sorted(PACKAGE.rglob("*.py"))}
 
 
 @cache

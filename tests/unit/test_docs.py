@@ -12,6 +12,7 @@ from etcdctl_remote.tasks import namespace
 from tests.cluster import guide_pages
 from tests.unit.manual import inventory_keys, rows
 from tests.unit.printed_strings import strings
+from tests.unit.syntax import package_sources
 
 ROOT = Path(__file__).resolve().parents[2]
 TASKS = tuple(sorted(namespace.task_names))
@@ -145,8 +146,7 @@ def test_the_manual_lists_no_unknown_key() -> None:
 
 def test_symptoms_quote_what_the_program_prints():
     """An operator searches the page for the words on the screen; … stands for what varies."""
-    sources = (path.read_text("utf-8") for path in (ROOT / "etcdctl_remote").rglob("*.py"))
-    printed = "\n".join(text for source in sources for _, text in strings(source))
+    printed = "\n".join(text for source in package_sources().values() for _, text in strings(source))
     # Each section has a paragraph that begins with "**You see**", and quotes messages in backticks.
     symptoms = manual("troubleshooting.md").split("\n## ")[1:]
     descriptions = [
@@ -163,7 +163,7 @@ def test_symptoms_quote_what_the_program_prints():
 
 
 def test_headings_that_messages_name_exist():
-    sources = "".join(path.read_text("utf-8") for path in (ROOT / "etcdctl_remote").rglob("*.py"))
+    sources = "".join(package_sources().values())
     # A message names a heading in quotes after the page: `{page(...)}, "Heading"` or `{..._PAGE}, "Heading"`.
     named = re.findall(r"""(?:troubleshooting\.md["']\)|_PAGE)}, "([^"]+)\"""", sources)
     assert len(named) >= 4

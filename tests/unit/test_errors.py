@@ -7,13 +7,11 @@ import http.client
 import itertools
 import json
 import ssl
-from pathlib import Path
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-import etcdctl_remote
 from etcdctl_remote import errors
 from etcdctl_remote.errors import (
     CommandFailed,
@@ -34,6 +32,7 @@ from etcdctl_remote.errors import (
 )
 from etcdctl_remote.values.secret import Secret
 from tests import exit_codes
+from tests.unit.syntax import package_sources
 
 UNREACHABLE_KINDS = (Unreachable, HostKeyRefused, LoginFailed, ConnectionLost)
 RANKS: tuple[tuple[type[Problem], ...], ...] = (
@@ -199,8 +198,7 @@ def test_the_claim_that_nothing_was_changed_can_be_left_out() -> None:
 
 def test_no_message_ends_with_that_claim_in_its_own_words() -> None:
     """`deploy` and `upgrade` quote the refusal of a later phase, and the claim would then be false."""
-    package = Path(etcdctl_remote.__file__).parent
-    claiming = {path.name for path in package.rglob("*.py") if '; nothing was changed"' in path.read_text()}
+    claiming = {path for path, source in package_sources().items() if '; nothing was changed"' in source}
     assert claiming == {"errors.py"}
 
 

@@ -9,6 +9,7 @@ from etcdctl_remote.tasks import namespace
 from tests import released
 from tests.unit.manual import inventory_keys, rows
 from tests.unit.printed_strings import strings
+from tests.unit.syntax import package_sources
 
 
 @pytest.fixture(scope="module")
@@ -52,7 +53,6 @@ def test_its_fields_and_codes_of_json_and_its_variables_remain(last_manual):
     """This looks only for the words in the source. The tests of each view pin where they stand."""
     section = last_manual["tasks"].partition("\n## Codes in JSON\n")[2].partition("\n#")[0]
     shown = set(re.findall(r"`([a-z_-]+)`", section)) | set(re.findall(r"`\$(\w+)`", last_manual["tasks"]))
-    sources = (path.read_text("utf-8") for path in (released.ROOT / "etcdctl_remote").rglob("*.py"))
-    literals = {text for source in sources for _, text in strings(source)}
+    literals = {text for source in package_sources().values() for _, text in strings(source)}
     assert {"risk_codes", "outage", "NO_COLOR"} <= shown
     assert shown - literals - removed() == set()

@@ -4,10 +4,8 @@ A cluster is `managed` if we installed it, and attached if another tool did. An 
 """
 
 import ast
-from pathlib import Path
 
-import etcdctl_remote
-from tests.unit.syntax import find_all, tree_of
+from tests.unit.syntax import find_all, package_sources, tree_of
 
 # The modules outside the inventory that may choose by `managed`.
 CHOOSERS = {
@@ -22,10 +20,9 @@ CHOOSERS = {
 
 
 def test_only_the_inventory_and_the_listed_modules_read_managed():
-    package = Path(etcdctl_remote.__file__).parent
     readers = {
-        str(path.relative_to(package))
-        for path in package.rglob("*.py")
-        if any(node.attr == "managed" for node in find_all(tree_of(path.read_text("utf-8")), ast.Attribute))
+        path
+        for path, source in package_sources().items()
+        if any(node.attr == "managed" for node in find_all(tree_of(source), ast.Attribute))
     }
     assert {path for path in readers if not path.startswith("desired/inventory/")} - CHOOSERS == set()

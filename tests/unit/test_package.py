@@ -15,7 +15,7 @@ from zipfile import ZipFile
 import pytest
 
 from etcdctl_remote.local.extras import extra_install_command
-from tests.unit.syntax import nodes_of, tree_of
+from tests.unit.syntax import nodes_of, package_sources, tree_of
 
 ROOT = Path(__file__).resolve().parents[2]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
@@ -103,8 +103,8 @@ def test_a_wheel_has_every_script(wheel: ZipFile) -> None:
 
 def test_manual_pages_are_referenced_only_through_the_page_function() -> None:
     """An installed package has the pages in another place."""
-    for path in (ROOT / "etcdctl_remote").rglob("*.py"):
-        if "docs/" not in (text := path.read_text("utf-8")):
+    for path, text in package_sources().items():
+        if "docs/" not in text:
             continue
         tree = tree_of(text)
         calls = [node for node in ast.walk(tree) if isinstance(node, ast.Call)]

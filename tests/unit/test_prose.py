@@ -4,12 +4,10 @@
 It takes the sources by module name. The *planted* uses below show that it finds each form.
 """
 
-from pathlib import Path
-
 import pytest
 
-import etcdctl_remote
 from tests.unit.prose import find_uses
+from tests.unit.syntax import package_sources
 
 # By module and function: what it does with a text.
 ALLOWED = {
@@ -27,8 +25,7 @@ ALLOWED = {
 
 def test_no_text_is_compared_searched_or_cut() -> None:
     """If this fails, give the stage a kind, the error a class, or the record a field, and have the code ask for that."""
-    package = Path(etcdctl_remote.__file__).parent
-    uses = find_uses({str(path.relative_to(package)): path.read_text() for path in package.rglob("*.py")})
+    uses = find_uses(package_sources())
     assert [
         f"{use.module}:{use.line}: {use.code}" for use in uses if (use.module, use.function) not in ALLOWED
     ] == []

@@ -11,11 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote import console
 from etcdctl_remote.console.terminal.style import plain
 from etcdctl_remote.console.terminal.tables import Table
 from tests.unit.console.sample_screens import LONG, SHORT, WIDTH, screens
-from tests.unit.syntax import nodes_of
+from tests.unit.syntax import find_all, name_of, package_sources, tree_of
 
 MOVED_CELL = re.compile(r"  [a-z][a-z0-9/ ]*: ")
 """A cell that was moved below its row. The terminal wraps it, like the prose around a table."""
@@ -70,9 +69,9 @@ def test_short_names_move_no_cell_below_its_row(screen):
 def test_every_table_has_a_sample(created_tables):
     screens(LONG)
     in_source = {
-        f"{path.name}:{node.lineno}"
-        for path in Path(console.__file__).parents[1].rglob("*.py")
-        for node in nodes_of(path.read_text())
-        if isinstance(node, ast.Call) and ast.unparse(node.func) in ("Table", "tables.Table")
+        f"{Path(path).name}:{call.lineno}"
+        for path, source in package_sources().items()
+        for call in find_all(tree_of(source), ast.Call)
+        if name_of(call.func) == "Table" and ast.unparse(call.func) in ("Table", "tables.Table")
     }
     assert in_source == set(created_tables.values()), "draw each new table in sample_screens.py"

@@ -8,11 +8,9 @@ search the source, to show that no task has a way around all this.
 import re
 from contextlib import contextmanager
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
-import etcdctl_remote
 from etcdctl_remote.console.run.plans import document
 from etcdctl_remote.engine import confirmation
 from etcdctl_remote.engine.confirmation import confirm_and_execute
@@ -23,9 +21,9 @@ from etcdctl_remote.plan.permit import Permit
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import LoadUnit
 from etcdctl_remote.values.codes import Coded
+from tests.unit.syntax import package_sources
 
 PLAN = Plan("reload demo", (Stage("Reload", (LoadUnit("n1"),)),))
-SOURCE = Path(etcdctl_remote.__file__).parent
 
 
 class NoTerminal:
@@ -115,8 +113,7 @@ def test_a_plan_with_dangers_needs_the_name_and_its_json_says_so(run):
 
 def files_with(pattern):
     """Name the files of the package that match a regular expression."""
-    paths = (path for path in SOURCE.rglob("*.py") if re.search(pattern, path.read_text()))
-    return {str(path.relative_to(SOURCE)) for path in paths}
+    return {path for path, source in package_sources().items() if re.search(pattern, source)}
 
 
 def test_only_the_code_that_asks_the_operator_makes_a_session_that_executes():

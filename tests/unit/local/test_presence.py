@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 from invoke.exceptions import Exit
 
-import etcdctl_remote
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.features.backups.locations.folder import Folder
@@ -18,6 +17,7 @@ from etcdctl_remote.features.backups.save import refuse_locked_out
 from etcdctl_remote.local import disk, presence
 from etcdctl_remote.tasks.runner.flags import report_problems
 from tests import exit_codes
+from tests.unit.syntax import package_sources
 
 QUESTIONS = (presence.exists, presence.is_file, presence.is_dir, presence.is_symlink)
 
@@ -101,9 +101,8 @@ def test_a_path_that_cannot_be_seen_is_no_bug(tmp_path, break_disk, capsys):
 
 def test_the_package_does_not_ask_pathlib():
     """The loader of scripts may: it lies below `local/`, and looks only at the package's own files."""
-    package = Path(etcdctl_remote.__file__).parent
     question = re.compile(
         r"\.(exists|is_file|is_dir|is_symlink)\(\)|Path\.(exists|is_file|is_dir|is_symlink)\b"
     )
-    asking = [path for path in package.rglob("*.py") if question.search(path.read_text("utf-8"))]
-    assert asking == [package / "scripts/__init__.py"]
+    asking = [path for path, source in package_sources().items() if question.search(source)]
+    assert asking == ["scripts/__init__.py"]

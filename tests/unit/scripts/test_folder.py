@@ -17,19 +17,15 @@ from etcdctl_remote.desired.host import render, schedule
 from tests.host_scripts import SCRIPT_NAMES, TEXTS, code, used_by
 from tests.unit.desired.inventories import parse_inventory
 from tests.unit.printed_strings import strings
-from tests.unit.syntax import find_all, name_of, tree_of
+from tests.unit.syntax import find_all, name_of, package_sources, tree_of
 
-PACKAGE = scripts.FOLDER.parent
 TESTS = Path(__file__).parents[2]
 
 
 @cache
 def sources() -> dict[str, ast.Module]:
     """Parse all modules of the package except `lab/`, which reaches only its own containers."""
-    paths = (path.relative_to(PACKAGE) for path in PACKAGE.rglob("*.py"))
-    return {
-        str(path): tree_of((PACKAGE / path).read_text("utf-8")) for path in paths if "lab" not in path.parts
-    }
+    return {path: tree_of(text) for path, text in package_sources().items() if "lab" not in path.split("/")}
 
 
 @cache
@@ -117,8 +113,8 @@ def test_no_argument_is_a_program_for_a_shell() -> None:
 def test_no_python_string_is_a_shell_program() -> None:
     # Signs of shell code: `"$1` and the like, `; do`, `; then`, a line `done`, `fi` or `esac`, and `2>/dev/null`.
     shell = re.compile(r'"\$[@1-9{(]|; (do|then)$|^ *(done|fi|esac)$|2>/dev/null', re.M)
-    for path in PACKAGE.rglob("*.py"):
-        for line, text in strings(path.read_text("utf-8")):
+    for path, source in package_sources().items():
+        for line, text in strings(source):
             assert not ("\n" in text and shell.search(text)), f"{path}:{line}"
 
 

@@ -30,7 +30,7 @@ from tests.simulation.builders import deployed_world, desired_cluster
 from tests.unit.observed.host_states import HANGING_HOST, healthy_hosts, serving_host, status_of, stopped_host
 from tests.unit.plan.clusters import Voter, cluster_state
 from tests.unit.plan.executor_harness import ExecutorHarness
-from tests.unit.syntax import find_all, name_of, tree_of
+from tests.unit.syntax import find_all, name_of, package_sources, tree_of
 
 PACKAGE = Path(etcdctl_remote.__file__).parent
 
@@ -93,7 +93,7 @@ WITH_OTHER_CODES = ("Exit", "Run")
 
 @cache
 def modules() -> list[ast.Module]:
-    return [tree_of(path.read_text("utf-8")) for path in PACKAGE.rglob("*.py")]
+    return [tree_of(source) for source in package_sources().values()]
 
 
 def split_codes(codes: str) -> set[str]:
