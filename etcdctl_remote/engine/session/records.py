@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -42,7 +43,7 @@ class Records:
         former = {name: host for name, host in self.hosts.items() if host.record}
         return {**(installed or former), **self.backup}
 
-    @property
+    @cached_property
     def last(self) -> Record | None:
         """The record that most hosts have; among equals, the latest."""
         records = [host.record for host in self.voters.values()]
