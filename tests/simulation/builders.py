@@ -1,5 +1,7 @@
 """Build the desired state of n1 … nN, and a world for it: blank, half deployed or deployed. Vary what is observed."""
 
+from collections.abc import Hashable
+from copy import deepcopy
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -13,7 +15,7 @@ from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
 from tests.simulation.cluster import Machine, World, run
-from tests.simulation.prototypes import built_once
+from tests.simulation.prototypes import with_new_store
 
 INVENTORY = """
 cluster: demo
@@ -33,7 +35,7 @@ def desired_cluster(tmp_path: Path, size: int = 3, settings: str = "") -> Desire
     text = INVENTORY.format(nodes=nodes, settings=settings)
     cluster = reader.parse(text, tmp_path / "inventory.yaml")
     store = Store(tmp_path / "certs")
-    built_once(("store", text), tmp_path / "certs", lambda: store.save(store.prepare(cluster, ISSUED_AT)))
+    with_new_store(("store", text), tmp_path, lambda: store.save(store.prepare(cluster, ISSUED_AT)))
     # Prepare again from the saved store, so that no certificate counts as newly issued.
     generation = store.prepare(cluster, ISSUED_AT)
     warnings = tuple(each for each in cluster.warnings if OLD_RELEASE_WARNING not in each)
@@ -47,12 +49,29 @@ def blank_world(desired: DesiredState) -> World:
     )
 
 
+_deployed_worlds: dict[Hashable, World] = {}
+
+
 def deployed_world(desired: DesiredState) -> World:
-    """Return a world after a deploy, with one acknowledged write."""
-    world = blank_world(desired)
-    run(plan(desired, world.observe()), world)
-    world.write("first")
-    return world
+    """Return a world after a deploy, with one acknowledged write. Equal desired states share one deploy."""
+    key = _content(desired)
+    if key not in _deployed_worlds:
+        world = blank_world(desired)
+        run(plan(desired, world.observe()), world)
+        world.write("first")
+        _deployed_worlds[key] = world
+    return deepcopy(_deployed_worlds[key])
+
+
+def _content(desired: DesiredState) -> Hashable:
+    """Describe a desired state, without the folder that its inventory is in."""
+    generation = desired.generation
+    files = (tuple(generation.node_files(node.name).items()) for node in desired.cluster.nodes)
+    others = vars(desired) | {
+        "cluster": replace(desired.cluster, source=Path()),
+        "generation": generation.token,
+    }
+    return repr(others), *files
 
 
 def first_stage_done(desired: DesiredState) -> tuple[World, Plan]:

@@ -35,6 +35,7 @@ from etcdctl_remote.errors import Problem
 from etcdctl_remote.observed.host.file_state import PathState
 from etcdctl_remote.observed.member.member_state import Served
 from etcdctl_remote.observed.state import ClusterState, HostState, clock
+from etcdctl_remote.plan.events import StageStarted
 from etcdctl_remote.plan.step import Plan, Stage, Step
 from etcdctl_remote.plan.steps.node import Remove
 from tests.simulation.execution import SimulatedFleet, SimulatedStep, simulated_plan
@@ -110,6 +111,8 @@ class World:
     leader: str | None = None
     steps_until_kill: int | None = None
     """How many more steps run before the program is killed; None for no kill."""
+    stage_of_kill: str = ""
+    """The program is killed before the first step of a stage whose title starts with this; empty for no kill."""
     paths_removed_at_kill: int = 0
     """How many paths a `Remove` step still deletes if the program is killed during it."""
     done: list[tuple[str, str]] = field(default_factory=list)
@@ -411,11 +414,19 @@ def run(
         assert isinstance(step, SimulatedStep)
         return step.step.disturbs
 
+    def notice(event: object) -> None:
+        if (
+            world.stage_of_kill
+            and isinstance(event, StageStarted)
+            and event.title.startswith(world.stage_of_kill)
+        ):
+            world.steps_until_kill = 0
+
     time = SimulatedClock()
     executor = Executor(
         fleet,
         lambda dials: replace(observe_world(dials), taken_at=time()),
-        lambda event: None,
+        notice,
         explain,
         disturbs=disturbs,
         clock=time,

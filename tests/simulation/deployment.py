@@ -37,7 +37,7 @@ from tests.simulation.execution import NamedHost, SerialFleet
 from tests.simulation.fake_hosts import PermissiveSession, SimulatedObserver, command_result, list_aside
 from tests.simulation.machine import PKI, Machine
 from tests.simulation.parts.releases import Releases
-from tests.simulation.prototypes import built_once
+from tests.simulation.prototypes import with_new_store
 
 INVENTORY = """
 cluster: demo
@@ -225,7 +225,7 @@ def new_deployment(
     cluster = parse_inventory(folder, size, pki, settings)
     build = partial(deploy_into_world, cluster, born or datetime.now(UTC))
     is_usual = not (born or pki)
-    world = built_once(("deployment", size, settings), folder / "certs", build) if is_usual else build()
+    world = with_new_store(("deployment", size, settings), folder, build) if is_usual else build()
     world.clock = datetime.now(UTC)
     return Deployment(cluster, world)
 

@@ -344,15 +344,22 @@ class Rebuild(Change):
         return confirmed and (asked_for_undo or not needs_undo)
 
 
+def fetched_backup(terminal: Terminal, folder: Path, name: str) -> FetchedBackup:
+    """Give a simulated backup a file in this folder. Until then it is only in the world, and is copied with it."""
+    files = terminal.world.snapshots.files
+    (folder / name).write_text(name)
+    files[folder / name] = files[Path(name)]
+    return FetchedBackup(folder / name, name)
+
+
 def take_simulated_backups(terminal: Terminal, folder: Path, monkeypatch) -> Callable[[str], None]:
     """Return a function that takes a backup under a given name, for use with `restore --from NAME`."""
 
     def back_up(name: str) -> None:
-        (folder / name).write_text(name)
-        terminal.world.snapshots.files[folder / name] = list(terminal.world.acknowledged)
+        terminal.world.snapshots.files[Path(name)] = list(terminal.world.acknowledged)
 
     def fetch(inventory, out, source, work_folder, use, **options):
-        return FetchedBackup(folder / source, source)
+        return fetched_backup(terminal, folder, source)
 
     read_simulated_data(monkeypatch, lambda session: terminal.world)
     monkeypatch.setattr(recovery, "choose_backup", fetch)

@@ -1,6 +1,7 @@
 """Keep a copy of a small folder in memory."""
 
 import os
+import shutil
 import stat
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -25,7 +26,9 @@ class FolderCopy:
         return cls((Entry("", folder.stat().st_mode, b""), *_read(str(folder), prefix="")))
 
     def write_to(self, folder: Path) -> None:
-        """Write the copy into a folder that is empty or missing."""
+        """Replace a folder with the copy."""
+        if folder.exists():
+            shutil.rmtree(folder)
         for name, mode, content in self.entries:
             path = folder / name
             if stat.S_ISLNK(mode):

@@ -101,7 +101,7 @@ def deployed_key_site(folder: Path, monkeypatch, sections: str = "") -> KeySite:
     """Deploy a cluster without keys, whose hosts have timers. `sections` are added to the inventory."""
     calendar = deployed_calendar(folder, monkeypatch, sections)
     terminal = calendar.terminal
-    terminal.must("backup.schedule")
+    terminal.prepare_once("timers", lambda: terminal.must("backup.schedule"))
     world = terminal.world
     world.site.manifests.clear()
     world.site.host_class = HostWithTimer

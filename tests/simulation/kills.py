@@ -1,23 +1,30 @@
 """Kill the run of a plan at each of its steps."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from copy import deepcopy
 
-import pytest
-
-from etcdctl_remote.plan.step import Plan
-from tests.simulation.cluster import Crash, World, run
+from etcdctl_remote.plan.step import Plan, Step
+from tests.simulation.cluster import World, run
 
 
-def killed_runs(start: World, plan: Callable[[World], Plan]) -> Iterator[World]:
-    """Yield copies of a world in which the run was killed after no step, after one, and so on.
+def worlds_before_steps(world: World, task: Callable[[], object]) -> list[World]:
+    """Run a task to its end. Return the world that a kill before each of its steps would have left."""
+    copies = []
 
-    A copy is much cheaper than another deploy.
-    """
-    for steps in range(plan(deepcopy(start)).changes):
-        world = deepcopy(start)
-        world.steps_until_kill = steps
-        with pytest.raises(Crash):
-            run(plan(world), world)
-        world.steps_until_kill = None
-        yield world
+    def copy_and_apply(step: Step) -> None:
+        copy = deepcopy(world)
+        del copy.apply
+        copies.append(copy)
+        World.apply(world, step)
+
+    world.apply = copy_and_apply
+    task()
+    del world.apply
+    assert copies, "the task has no step"
+    return copies
+
+
+def killed_runs(start: World, plan: Callable[[World], Plan]) -> list[World]:
+    """Return copies of a world in which the run of a plan was killed after no step, after one, and so on."""
+    world = deepcopy(start)
+    return worlds_before_steps(world, lambda: run(plan(world), world))

@@ -4,9 +4,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from etcdctl_remote.engine.rollout.desired_state import DesiredState
-from etcdctl_remote.engine.rollout.planner import plan as deploy_plan
-from tests.simulation.builders import blank_world, desired_cluster
-from tests.simulation.cluster import World, run
+from tests.simulation.builders import deployed_world, desired_cluster
+from tests.simulation.cluster import World
 from tests.simulation.machine import Machine
 from tests.simulation.parts.attached import Attached
 from tests.simulation.parts.rejoining import Rejoining
@@ -14,14 +13,12 @@ from tests.simulation.parts.rejoining import Rejoining
 
 def membership_world(desired: DesiredState, extra: Sequence[DesiredState] = ()) -> World:
     """Return a deployed cluster with one acknowledged write, and blank hosts for the additional nodes in `extra`."""
-    world = blank_world(desired)
-    run(deploy_plan(desired, world.observe()), world)
+    world = deployed_world(desired)
     world.membership.list_founders()
     for wider in extra:
         for node in wider.cluster.nodes:
             world.machines.setdefault(node.name, Machine(node.name, wider.cluster.peer_url(node)))
     world.settle()
-    world.write("first")
     return world
 
 

@@ -60,10 +60,7 @@ def deployed_calendar(folder: Path, monkeypatch, sections: str = "") -> Calendar
         terminal.edit("hosts: [app1]", "hosts: [app1], reload: systemctl reload billing")
         terminal.must("deploy")
 
-    if sections:  # they may name places outside the folder, which a copy would lack
-        deploy()
-    else:
-        terminal.prepare_once("calendar", deploy)
+    terminal.prepare_once(("calendar", sections), deploy)
     return calendar
 
 

@@ -24,23 +24,25 @@ _uses: Counter[Hashable] = Counter()
 
 
 def built_once[T](recipe: Hashable, folder: Path, build: Callable[[], T]) -> T:
-    """Return the result of `build`, and leave in `folder` the files that it writes there.
+    """Return the result of `build`, and leave `folder` as it does.
 
     `recipe` must have all that the result depends on. So a test that patches the program before a build cannot use this.
     Two builds within one test give different clusters, with their own CAs and tokens.
     """
-    use = (
-        os.environ.get("PYTEST_CURRENT_TEST", "").rpartition(" ")[0],
-        recipe,
-    )  # the last word is the test's phase
-    _uses[use] += 1
-    has_files = folder.exists() and any(folder.iterdir())
-    if has_files or _uses[use] > MOST_PER_RECIPE:
+    test, _, _phase = os.environ.get("PYTEST_CURRENT_TEST", "").rpartition(" ")
+    _uses[test, recipe] += 1
+    number = _uses[test, recipe]
+    if number > MOST_PER_RECIPE:
         return build()
-    key = recipe, _uses[use]
-    if prototype := _prototypes.get(key):
+    if prototype := _prototypes.get((recipe, number)):
         prototype.files.write_to(folder)
         return deepcopy(prototype.result)
     result = build()
-    _prototypes[key] = Prototype(deepcopy(result), FolderCopy.of(folder))
+    _prototypes[recipe, number] = Prototype(deepcopy(result), FolderCopy.of(folder))
     return result
+
+
+def with_new_store[T](recipe: Hashable, folder: Path, build: Callable[[], T]) -> T:
+    """Like `built_once`, for a build that creates the store in a folder. A store that exists is never replaced."""
+    store = folder / "certs"
+    return build() if store.exists() else built_once(recipe, store, build)

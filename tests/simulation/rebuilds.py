@@ -39,6 +39,7 @@ from tests.simulation.builders import FAKE_ARCHIVE
 from tests.simulation.cluster import Crash
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import Deployment, new_deployment
+from tests.simulation.kills import worlds_before_steps
 from tests.simulation.parts.attached import Attached
 from tests.simulation.parts.snapshots import Snapshots
 from tests.simulation.settling import skip_settling
@@ -112,17 +113,16 @@ class Operator:
         return replace(self, deployment=replace(self.deployment, world=deepcopy(self.world)))
 
     def killed_everywhere(self, task):
-        """For each step of the task, yield a copy of this operator whose task was killed before that step."""
-        for steps in range(task(self.copy()).changes):
-            copy = self.copy()
-            copy.kill(task, steps)
-            yield copy
+        """For each step of the task, return a copy of this operator whose task was killed before that step."""
+        copy = self.copy()
+        worlds = worlds_before_steps(copy.world, lambda: task(copy))
+        return [replace(self, deployment=replace(self.deployment, world=world)) for world in worlds]
 
     def kill_before(self, title, task):
         """Kill the task before the first stage whose title starts with `title`."""
-        stages = task(self.copy()).stages
-        index = next(index for index, stage in enumerate(stages) if stage.title.startswith(title))
-        self.kill(task, steps=sum(len(stage.steps) for stage in stages[:index]))
+        self.world.stage_of_kill = title
+        self.kill(task, steps=None)
+        self.world.stage_of_kill = ""
 
     def kill(self, task, steps):
         """Run `task(self)`, and kill it after this many steps."""

@@ -14,7 +14,7 @@ from etcdctl_remote.features.backups.publish import SavedBackup, SnapshotFile, p
 from etcdctl_remote.observed.state import ClusterState
 from tests.simulation.builders import FAKE_ARCHIVE
 from tests.simulation.deployment import INVENTORY, Deployment, deploy_into_world
-from tests.simulation.prototypes import built_once
+from tests.simulation.prototypes import with_new_store
 from tests.unit.features.backups.backup_files import snapshot_bytes, with_checksums
 from tests.unit.features.backups.stored.manifests import manifest
 
@@ -27,7 +27,7 @@ def release_deployment(folder: Path, version: str, size: int = 3, settings: str 
     path.write_text(text, encoding="utf-8")
     cluster = reader.load(path)
     build = partial(deploy_into_world, cluster, datetime.now(UTC), with_releases=True)
-    world = built_once(("release", text), folder / "certs", build)
+    world = with_new_store(("release", text), folder, build)
     world.clock = datetime.now(UTC)
     return Deployment(cluster, world)
 

@@ -16,6 +16,8 @@ from etcdctl_remote.engine.rollout import desired_state
 from etcdctl_remote.local import disk
 from etcdctl_remote.pki import reading
 
+UNREAD_FOLDERS = ("generations", "issued", "given", "left")
+"""The folders of a store whose files `reading.load` does not read, except through the link `current`."""
 CLOCK_TICK = 10_000_000
 """The resolution of a file's times, in nanoseconds. A second write within one tick may leave them as they are."""
 
@@ -62,14 +64,14 @@ def _remember_stores(load):
 
 
 def _changes_in_store(root: Path) -> dict[str, int]:
-    """Return when each file of a store has last changed, without earlier generations. Empty if it has no current one."""
+    """Return when each file that is read has last changed. Empty if the store has no current generation."""
     changes = {}
     folders = [f"{root}/current", str(root)]
     try:
         while folders:
             for entry in os.scandir(folders.pop()):
                 changes[entry.path] = entry.stat(follow_symlinks=False).st_ctime_ns
-                if entry.is_dir(follow_symlinks=False) and entry.name != "generations":
+                if entry.is_dir(follow_symlinks=False) and entry.name not in UNREAD_FOLDERS:
                     folders.append(entry.path)
     except OSError:
         return {}

@@ -10,7 +10,6 @@ import json
 import pkgutil
 import re
 import shlex
-import shutil
 import stat
 from collections.abc import Callable, Hashable, Iterable
 from contextlib import nullcontext, redirect_stderr, redirect_stdout
@@ -49,7 +48,7 @@ from etcdctl_remote.tasks.runner import checked_session
 from etcdctl_remote.tasks.runner.inventory_choice import ENVIRONMENT
 from tests.simulation.accounts import EtcdConnection, accounts_in
 from tests.simulation.builders import FAKE_ARCHIVE
-from tests.simulation.cluster import SimulatedClock, World
+from tests.simulation.cluster import Crash, SimulatedClock, World
 from tests.simulation.execution import SerialFleet
 from tests.simulation.folder_copies import Entry, FolderCopy
 from tests.simulation.machine import PKI, Machine
@@ -96,6 +95,8 @@ class Terminal:
     at_step: Callable[[str], None] = lambda title: None
     is_script: bool = False
     """Whether nobody is there to answer."""
+    recipes: tuple[Hashable, ...] = ()
+    """What `prepare_once` has been asked for."""
 
     def run(self, line: str) -> Answer:
         out = io.StringIO()
@@ -137,18 +138,43 @@ class Terminal:
 
     def return_to(self, moment: Moment) -> None:
         self.world = deepcopy(moment.world)
-        shutil.rmtree(self.folder)
         moment.folder.write_to(self.folder)
 
     def prepare_once(self, recipe: Hashable, prepare: Callable[[], object]) -> None:
-        """Let `prepare` fill the blank world and the empty folder, or copy what it has left in an earlier test."""
+        """Call `prepare`, or take the world and the folder that it has left in an earlier test. This is for fixtures.
+
+        Nothing but an earlier `prepare_once` may have changed the two, and `prepare` may write no file beside the folder.
+        """
 
         def build() -> World:
+            beside = self._files_beside()
             prepare()
+            assert self._files_beside() == beside
             return self.world
 
-        self.world = built_once(recipe, self.folder, build)
+        self.recipes += (recipe,)
+        self.world = built_once(self.recipes, self.folder, build)
         self.transcript.clear()
+
+    def _files_beside(self) -> set[Path]:
+        files = filter(Path.is_file, self.folder.parent.rglob("*"))
+        return {path for path in files if not path.is_relative_to(self.folder)}
+
+    def kill_after(self, line: str, title: str, skip: int = 0) -> None:
+        """Kill a task after a step whose "HOST: TITLE" contains `title`. It survives `skip` such steps."""
+        moments = []
+
+        def kill(point: str) -> None:
+            if point.startswith("after ") and title in point:
+                moments.append(self.save(point))
+            if len(moments) > skip:
+                raise Crash
+
+        self.at_step = kill
+        with pytest.raises(Crash):
+            self.run(line)
+        self.at_step = lambda title: None
+        self.return_to(moments[skip])  # a killed program does not clean up
 
     def kill_points(self, line: str) -> list[Moment]:
         """Run a task to its end. Return the distinct states that a kill before or after each step would have left."""

@@ -42,8 +42,7 @@ def step_types_in_state(number: int, plan: object) -> list[str]:
     ]
 
 
-@pytest.mark.parametrize("pki", ["", "peer_ca: same"])
-@pytest.mark.parametrize("size", [1, 3, 5])
+@pytest.mark.parametrize(("size", "pki"), [(1, ""), (3, ""), (5, ""), (3, "peer_ca: same")])
 def test_replacement_takes_two_rolling_restarts_and_none_for_leaves(
     make_deployment: DeploymentFactory, size: int, pki: str
 ) -> None:

@@ -25,10 +25,14 @@ pytestmark = pytest.mark.slow
 @pytest.fixture
 def terminal(tmp_path, monkeypatch):
     terminal = deployed_site(tmp_path, monkeypatch)
-    terminal.world.site.clients |= {name: ClientHost() for name in ("db2", "db3", "app2")}
-    terminal.edit("[db1]", "[db1, db2]")
-    terminal.edit("[app1]", "[app1, app2]")
-    terminal.must("deploy")
+
+    def add_hosts():
+        terminal.world.site.clients |= {name: ClientHost() for name in ("db2", "db3", "app2")}
+        terminal.edit("[db1]", "[db1, db2]")
+        terminal.edit("[app1]", "[app1, app2]")
+        terminal.must("deploy")
+
+    terminal.prepare_once("two hosts a client", add_hosts)
     return terminal
 
 

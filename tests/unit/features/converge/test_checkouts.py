@@ -66,7 +66,7 @@ def test_a_removal_that_never_began_can_be_reverted(site):
     add(site, "n4")
     unmarked = inventory_of(site)
     retire(site, "n3")
-    site.return_to(next(moment for moment in site.kill_points("deploy") if "after n4: write" in moment.title))
+    site.kill_after("deploy", "n4: write")
     check_out(site, unmarked, keep_store=True)
     deploy(site)
     assert site.world.listed() == {"n1", "n2", "n3", "n4"}
@@ -81,13 +81,7 @@ def test_a_killed_move_of_all_members_continues_from_a_new_checkout(site, step):
     retire(site, "n1", "n2", "n3")
     site.edit(OLD, NEW)
     check_out(site)
-    moments = []
-    site.at_step = lambda title: (
-        step in title and title.startswith("after") and moments.append(site.save(title))
-    )
-    site.must("deploy")
-    site.at_step = lambda title: None
-    site.return_to(moments[0])
+    site.kill_after("deploy", step)
     check_out(site)
     deploy(site)
     assert versions(site) == dict.fromkeys(["n4", "n5", "n6"], NEW)

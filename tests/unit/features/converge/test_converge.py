@@ -165,12 +165,12 @@ def test_a_stopped_member_is_refused_before_a_marked_one_leaves_for_an_upgrade(t
 
 
 @pytest.mark.parametrize(
-    ("command", "moment"),
-    [("remove-node --name n3", "after n1: remove n3"), ("downgrade --to 3.5", "after n3: restart etcd")],
+    ("command", "step"),
+    [("remove-node --name n3", "n1: remove n3"), ("downgrade --to 3.5", "n3: restart etcd")],
 )
-def test_deploy_does_not_undo_the_unfinished_work_of_another_task(tmp_path, monkeypatch, command, moment):
+def test_deploy_does_not_undo_the_unfinished_work_of_another_task(tmp_path, monkeypatch, command, step):
     site = deployed_site(tmp_path, monkeypatch, rolling=True)
-    site.return_to(next(point for point in site.kill_points(command) if moment in point.title))
+    site.kill_after(command, step)
     refusal(site)
 
 

@@ -147,8 +147,10 @@ def test_destroy_killed_after_any_step_is_finished_by_a_rerun(
     tmp_path: Path, delete_data: bool, paths_removed: int
 ) -> None:
     desired = desired_cluster(tmp_path)
-    total = plan_destroy(desired, deployed_world(desired), delete_data=delete_data).changes
-    for kill_step in range(total):
+    steps = plan_destroy(desired, deployed_world(desired), delete_data=delete_data).steps
+    for kill_step, step in enumerate(steps):
+        if paths_removed and not isinstance(step, Remove):
+            continue  # the case without removed paths has the same kill
         world = deployed_world(desired)
         world.steps_until_kill = kill_step
         world.paths_removed_at_kill = paths_removed  # a killed `Remove` step still deletes this many paths

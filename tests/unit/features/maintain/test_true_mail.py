@@ -23,12 +23,17 @@ pytestmark = pytest.mark.slow
 def site(tmp_path, monkeypatch):
     monkeypatch.setattr(first_backup, "_save", lambda *_, with_pki: ())
     site = blank_calendar(tmp_path, monkeypatch)
-    site.terminal.world.releases = Releases(site.terminal.world)
-    nodes = "".join(map(node_line, site.terminal.world.machines))
-    inventory = INVENTORY.format(version="3.6.14", auth="false").replace("prefix: /billing/, ", "")
-    (site.terminal.folder / "inventory.yaml").write_text(inventory + nodes)
-    site.terminal.must("deploy")
-    site.terminal.world.membership.list_founders()
+    terminal = site.terminal
+
+    def deploy():
+        terminal.world.releases = Releases(terminal.world)
+        nodes = "".join(map(node_line, terminal.world.machines))
+        inventory = INVENTORY.format(version="3.6.14", auth="false").replace("prefix: /billing/, ", "")
+        (terminal.folder / "inventory.yaml").write_text(inventory + nodes)
+        terminal.must("deploy")
+        terminal.world.membership.list_founders()
+
+    terminal.prepare_once("no auth and no timers", deploy)
     return site
 
 

@@ -24,9 +24,10 @@ from etcdctl_remote.features.members.new_hosts import refuse_unfit_nodes
 from etcdctl_remote.observed.host.file_state import Marker
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import RestartEtcd, StopEtcd
-from tests.simulation.builders import INVENTORY, desired_cluster
-from tests.simulation.cluster import Crash, World, run
-from tests.simulation.membership import growing_cluster, membership_world
+from tests.simulation.builders import INVENTORY
+from tests.simulation.cluster import World, run
+from tests.simulation.kills import worlds_before_steps
+from tests.simulation.membership import growing_cluster
 from tests.simulation.parts.membership import MemberEntry
 from tests.unit.features.members.replacement_plans import plan_replacement
 
@@ -68,14 +69,8 @@ def test_nodes_become_members_one_after_the_other(tmp_path: Path, start: int, en
 @pytest.mark.long
 @pytest.mark.parametrize(("start", "end"), [(1, 3), (3, 5)])
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, start: int, end: int) -> None:
-    desired, world = growing_cluster(tmp_path, start, end)
-    total = plan(desired, world.observe(), missing_nodes(desired, world.observe())).changes
-    for kill_step in range(total):
-        world = membership_world(desired_cluster(tmp_path, start), extra=[desired])
-        world.steps_until_kill = kill_step
-        with pytest.raises(Crash):
-            add_missing_nodes(desired, world)
-        world.steps_until_kill = None
+    desired, first = growing_cluster(tmp_path, start, end)
+    for world in worlds_before_steps(first, lambda: add_missing_nodes(desired, first)):
         world.write("between")
         add_missing_nodes(desired, world)
         assert_converged(desired, world)

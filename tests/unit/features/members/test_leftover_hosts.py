@@ -29,7 +29,7 @@ def remains(terminal, node):
 def kill_join_and_revert(terminal, title):
     before = inventory_of(terminal)
     add(terminal, "n4")
-    terminal.return_to(next(each for each in terminal.kill_points("deploy") if title in each.title))
+    terminal.kill_after("deploy", title)
     (terminal.folder / "inventory.yaml").write_text(before)
 
 
@@ -46,13 +46,13 @@ def assert_the_mark_cleans_n4(terminal):
 
 @pytest.mark.parametrize("step", ["write certificates", "write the systemd unit", "add n4", "start etcd"])
 def test_status_advises_the_mark_after_a_reverted_join_and_deploy_cleans_the_host(terminal, step):
-    kill_join_and_revert(terminal, f"after n4: {step}")
+    kill_join_and_revert(terminal, f"n4: {step}")
     assert_the_mark_cleans_n4(terminal)
 
 
 @pytest.mark.parametrize("is_new_checkout", [False, True])
 def test_the_keys_are_named_until_the_host_is_clean_whatever_runs_meanwhile(terminal, is_new_checkout):
-    kill_join_and_revert(terminal, "after n4: add n4")
+    kill_join_and_revert(terminal, "n4: add n4")
     if is_new_checkout:
         check_out(terminal, keep_store=True)
     (member,) = (entry.id for entry in terminal.world.membership.roster.values() if entry.learner)

@@ -29,10 +29,10 @@ from etcdctl_remote.remote.fleet import Fleet
 from tests.simulation import attached
 from tests.simulation.attached import AttachedHost, attached_session
 from tests.simulation.builders import desired_cluster
-from tests.simulation.cluster import Crash
 from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import HashingHost
 from tests.simulation.fake_hosts import command_result
+from tests.simulation.kills import worlds_before_steps
 from tests.simulation.membership import lose_data, rejoining_world
 from tests.unit.features.members.inventories import THREE_NODES
 from tests.unit.features.members.replacement_plans import run_and_end_note
@@ -103,12 +103,8 @@ def remove_n1(world):
 @pytest.mark.parametrize("fault", [stop_n1, empty_n1, start_n1_empty, remove_n1])
 def test_a_run_that_is_killed_at_any_step_is_finished_by_the_next(desired, world, fault, boots):
     fault(world)
-    for steps in range(rejoin(desired, deepcopy(world), allow="serves-alone").changes):
-        killed = deepcopy(world)
-        killed.steps_until_kill = steps
-        with pytest.raises(Crash):
-            rejoin(desired, killed, allow="serves-alone")
-        killed.steps_until_kill = None
+    whole = deepcopy(world)
+    for killed in worlds_before_steps(whole, lambda: rejoin(desired, whole, allow="serves-alone")):
         if boots:
             killed.stop("n1")
             killed.start("n1")

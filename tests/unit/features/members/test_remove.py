@@ -28,7 +28,8 @@ from etcdctl_remote.plan.quorum_gate import Risk
 from etcdctl_remote.plan.step import Transient
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from tests.simulation.builders import desired_cluster
-from tests.simulation.cluster import Crash, World, run
+from tests.simulation.cluster import World, run
+from tests.simulation.kills import killed_runs
 from tests.simulation.membership import membership_world
 from tests.simulation.parts.membership import MemberEntry
 from tests.unit.features.members.removal_plans import AT, plan_removal, without_node
@@ -75,14 +76,9 @@ def test_any_member_can_be_removed_without_restarting_the_others(
 @pytest.mark.parametrize("leader", ["n1", "n3"])
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, leader: str) -> None:
     desired = desired_cluster(tmp_path)
-    total = plan_removal(desired, membership_world(desired).observe(), "n1").changes
-    for kill_step in range(total):
-        world = membership_world(desired)
-        world.leader = leader
-        world.steps_until_kill = kill_step
-        with pytest.raises(Crash):
-            run(plan_removal(desired, world.observe(), "n1"), world)
-        world.steps_until_kill = None
+    start = membership_world(desired)
+    start.leader = leader
+    for world in killed_runs(start, lambda world: plan_removal(desired, world.observe(), "n1")):
         world.write("between")
         run(plan_removal(desired, world.observe(), "n1"), world)
         assert_removed(desired, world, "n1")

@@ -7,8 +7,6 @@ host. While a replacement is under way, a note on the host of the new member rec
 instead of beginning again.
 """
 
-import itertools
-from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -25,7 +23,8 @@ from etcdctl_remote.plan.steps.install import InstallRelease
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from etcdctl_remote.plan.steps.membership import JoinAsLearner, PromoteMember, RemoveMember
 from tests.simulation.builders import desired_cluster
-from tests.simulation.cluster import Crash, World, run
+from tests.simulation.cluster import World, run
+from tests.simulation.kills import killed_runs
 from tests.simulation.membership import lose_data, membership_world
 from tests.unit.features.members.removal_plans import without_node
 from tests.unit.features.members.replacement_plans import plan_replacement
@@ -132,14 +131,8 @@ def test_replace_is_refused_before_removal_if_another_learner_exists(tmp_path: P
 @pytest.mark.long
 @pytest.mark.parametrize(("name", "by", "lost"), CASES)
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, name: str, by: str, lost: str) -> None:
-    desired, world = before_replacement(tmp_path, by, lost)
-    total = plan_replacement(desired, world.observe(), name, by).changes
-    for kill_step in range(total):
-        desired, world = before_replacement(tmp_path, by, lost)
-        world.steps_until_kill = kill_step
-        with pytest.raises(Crash):
-            run(plan_replacement(desired, world.observe(), name, by), world)
-        world.steps_until_kill = None
+    desired, start = before_replacement(tmp_path, by, lost)
+    for world in killed_runs(start, lambda world: plan_replacement(desired, world.observe(), name, by)):
         world.write("between")
         run(plan_replacement(desired, world.observe(), name, by), world)
         assert_converged(desired, world, gone=name if by else "")
@@ -174,40 +167,30 @@ def test_rerun_keeps_the_new_member_while_the_pending_note_exists(tmp_path: Path
 
 def test_learner_without_data_is_replaced_despite_a_kill_at_any_step(tmp_path: Path) -> None:
     """The learner is the new member of an interrupted replacement. Without its data it must not start under its ID."""
-    for kill_step in itertools.count():
-        desired, world = before_replacement(tmp_path, by="", lost="n2")
-        first = plan_replacement(desired, world.observe(), "n2", by="")
-        run(replace(first, stages=first.stages[:-1]), world)  # all but the promotion
-        learner = world.membership.member_id_on["n2"]
-        assert world.membership.roster[learner].learner
-        lose_data(world, "n2")
-        world.steps_until_kill = kill_step
-        with suppress(Crash):
-            run(plan_replacement(desired, world.observe(), "n2", by=""), world)
-            break  # the run has ended before the kill, so every step was tried
-        world.steps_until_kill = None
+    desired, start = before_replacement(tmp_path, by="", lost="n2")
+    first = plan_replacement(desired, start.observe(), "n2", by="")
+    run(replace(first, stages=first.stages[:-1]), start)  # all but the promotion
+    learner = start.membership.member_id_on["n2"]
+    assert start.membership.roster[learner].learner
+    lose_data(start, "n2")
+
+    worlds = killed_runs(start, lambda world: plan_replacement(desired, world.observe(), "n2", by=""))
+    assert len(worlds) > 5
+    for world in worlds:
         run(plan_replacement(desired, world.observe(), "n2", by=""), world)
         assert_converged(desired, world)
         assert learner not in world.membership.roster
-    assert kill_step > 5  # the loop has not ended before it tested some kills
 
 
 @pytest.mark.parametrize("size", [2, 4])
 @pytest.mark.long
 def test_killed_replacement_by_another_host_finishes_at_any_size(tmp_path: Path, size: int) -> None:
     new = f"n{size + 1}"
-    for kill_step in itertools.count():
-        desired = desired_cluster(tmp_path, size + 1)
-        world = membership_world(desired_cluster(tmp_path, size), extra=[desired])
-        world.steps_until_kill = kill_step
-        try:
-            run(plan_replacement(desired, world.observe(), "n1", new), world)
-        except Crash:
-            world.steps_until_kill = None
-            run(plan_replacement(desired, world.observe(), "n1", new), world)
-            assert_converged(desired, world, gone="n1")
-        else:
-            break
+    desired = desired_cluster(tmp_path, size + 1)
+    start = membership_world(desired_cluster(tmp_path, size), extra=[desired])
+    for world in killed_runs(start, lambda world: plan_replacement(desired, world.observe(), "n1", new)):
+        run(plan_replacement(desired, world.observe(), "n1", new), world)
+        assert_converged(desired, world, gone="n1")
 
 
 def test_existing_voter_cannot_be_the_replacement(tmp_path: Path) -> None:

@@ -17,7 +17,7 @@ LATEST = "restore --from latest --prefix /app/ -y"
 def site(tmp_path, monkeypatch):
     """A site with a signed backup of /app/a and /app/b."""
     (tmp_path / "nas").mkdir()
-    site = deployed_key_site(tmp_path, monkeypatch, f"backup: {{to: [backups, {tmp_path}/nas/etcd]}}\n")
+    site = deployed_key_site(tmp_path, monkeypatch, "backup: {to: [backups, ../nas/etcd]}\n")
     site.put("/app/a", "old")
     site.put("/app/b", "old")
     site.back_up()

@@ -97,7 +97,7 @@ class Story:
 @pytest.fixture
 def story(tmp_path, monkeypatch):
     (tmp_path / "nas").mkdir()
-    site = deployed_calendar(tmp_path, monkeypatch, f"backup: {{to: [backups, {tmp_path}/nas/etcd]}}\n")
+    site = deployed_calendar(tmp_path, monkeypatch, "backup: {to: [backups, ../nas/etcd]}\n")
     world = site.terminal.world
     world.snapshots = Snapshots(world, SnapshotFiles())
     story = Story(site)

@@ -10,7 +10,7 @@ from etcdctl_remote.features.patroni import old_keys
 from etcdctl_remote.tasks import recovery
 from tests import exit_codes
 from tests.simulation.accounts import accounts_in
-from tests.simulation.endings import deployed_site, take_simulated_backups
+from tests.simulation.endings import deployed_site, fetched_backup, take_simulated_backups
 from tests.simulation.machine import Machine
 from tests.simulation.parts.snapshots import Snapshots
 from tests.unit.features.backups.stored.manifests import manifest
@@ -63,7 +63,7 @@ def test_the_store_tells_that_auth_would_end_if_no_member_can(tmp_path, monkeypa
 
 def test_a_new_ca_for_the_clusters_own_backup_is_a_danger(tmp_path, monkeypatch):
     terminal = site_with_backup(tmp_path, monkeypatch)
-    backup = FetchedBackup(tmp_path / "old", "old", manifest())
+    backup = FetchedBackup(fetched_backup(terminal, tmp_path, "old").path, "old", manifest())
     monkeypatch.setattr(recovery, "choose_backup", lambda *_, **__: backup)
     machines = terminal.world.machines
     machines |= {name: Machine(name, machine.peer) for name, machine in machines.items()}

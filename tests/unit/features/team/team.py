@@ -22,6 +22,7 @@ from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.journal_entries import journal_path
 from etcdctl_remote.tasks.deploy import DEPLOY
 from tests.simulation.fake_hosts import LocalHost, fake_session
+from tests.simulation.prototypes import built_once
 
 NODES = {f"n{number}": f"192.0.2.{number}" for number in (1, 2, 3)}
 RENEW = TaskPolicy("rotate-certs", writes_units=False)
@@ -128,6 +129,16 @@ class OperatorFolder:
     @property
     def certificates(self):
         return self.unchecked_session().certs.load().credentials
+
+
+def deployed_folder(tmp_path, **keys):
+    """Return the folder `a`, which has deployed an inventory with these additional keys. `tmp_path` must be empty."""
+    folder = OperatorFolder(tmp_path / "a")
+    assert not any(tmp_path.iterdir())
+    folder.warnings = built_once(
+        ("folder", repr(keys)), tmp_path, lambda: folder.write_inventory(**keys).deploy().warnings
+    )
+    return folder
 
 
 def deploy_as_released(source, folder, **keys):

@@ -10,7 +10,7 @@ import shutil
 import pytest
 
 from etcdctl_remote.features.team.inventory_check import moved_elsewhere, reverted_by_task, unseen_changes
-from tests.unit.features.team.team import DEPLOY, NODES, RENEW, OperatorFolder
+from tests.unit.features.team.team import DEPLOY, NODES, RENEW, deployed_folder
 
 APP = {"clients": {"app": {"prefix": "/a/"}}}
 WIDER = {"clients": {"app": {"prefix": ["/a/", "/b/"]}}}
@@ -39,7 +39,7 @@ def reverted_keys(folder, policy=DEPLOY):
     ],
 )
 def test_only_the_folder_that_never_had_the_value_reverts_it(tmp_path, before, after, by_deploy, by_renewal):
-    first = OperatorFolder(tmp_path / "a").write_inventory(**before).deploy()
+    first = deployed_folder(tmp_path, **before)
     old = first.copy("b")
     first.write_inventory(**after).deploy()
 
@@ -51,7 +51,7 @@ def test_only_the_folder_that_never_had_the_value_reverts_it(tmp_path, before, a
 
 def test_a_task_with_nothing_to_do_sees_a_change_only_with_the_new_inventory(tmp_path):
     """Once a folder has run a task with the new inventory, going back to the old one is deliberate."""
-    first = OperatorFolder(tmp_path / "a").write_inventory().deploy()
+    first = deployed_folder(tmp_path)
     other = first.copy("b")
     first.write_inventory(**APP).deploy()
     for inventory, reverted in (({}, {"clients.app": True}), (APP, {})):
@@ -61,7 +61,7 @@ def test_a_task_with_nothing_to_do_sees_a_change_only_with_the_new_inventory(tmp
 
 
 def test_only_an_address_that_the_node_has_left_is_outdated(tmp_path):
-    first = OperatorFolder(tmp_path / "a").write_inventory().deploy()
+    first = deployed_folder(tmp_path)
     old = first.copy("b", "*.jsonl")  # without the journal
     first.write_inventory(nodes=NODES | {"n3": "192.0.2.30"}).deploy()
     shutil.rmtree(old.path / "certs")
@@ -75,7 +75,7 @@ def test_only_an_address_that_the_node_has_left_is_outdated(tmp_path):
 
 def test_the_record_has_no_private_value(tmp_path):
     private = {"service": {"Environment": "KEY=hunter2"}, "clients": {"app": {"prefix": "/hunter2/"}}}
-    first = OperatorFolder(tmp_path / "a").write_inventory(**private).deploy()
+    first = deployed_folder(tmp_path, **private)
     record = first.node_file("n1").read_text()  # n1's change record
     assert "clients.app" in record
     assert "hunter2" not in record

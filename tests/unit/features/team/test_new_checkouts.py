@@ -13,6 +13,7 @@ from etcdctl_remote.features.backups.deployed_rules import exposures, refuse_out
 from etcdctl_remote.features.team.inventory_check import reverted_by_task, unseen_changes, warn_or_refuse
 from etcdctl_remote.observed.host.change_record import MAX_EARLIER
 from tests import released
+from tests.simulation.shortcuts import take_shortcuts
 from tests.simulation.two_folders import ANN
 from tests.unit.features.team.team import DEPLOY, NODES, RENEW, OperatorFolder, deploy_as_released
 
@@ -32,7 +33,8 @@ def schedule(value):
 
 
 @pytest.fixture
-def job(tmp_path):
+def job(tmp_path, monkeypatch):
+    take_shortcuts(monkeypatch)
     return OperatorFolder(tmp_path / "job")
 
 

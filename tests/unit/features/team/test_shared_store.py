@@ -30,6 +30,7 @@ from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.keyring import decrypt, encrypt
 from etcdctl_remote.values.secret import Secret
 from tests.cluster.folders import new_identity
+from tests.simulation.prototypes import built_once
 from tests.unit.features.team.team import DEPLOY, NODES, OperatorFolder
 
 
@@ -41,14 +42,20 @@ def shared_pki(*recipients):
 def recipients(tmp_path, monkeypatch):
     """Give the folders `a` and `b` an age identity each, and return their public keys."""
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-    (tmp_path / "disk").mkdir()
-    return [new_identity(OperatorFolder(tmp_path / name).write_inventory().path) for name in "ab"]
+
+    def create():
+        (tmp_path / "disk").mkdir()
+        return [new_identity(OperatorFolder(tmp_path / name).write_inventory().path) for name in "ab"]
+
+    return built_once("two identities", tmp_path, create)
 
 
 @pytest.fixture
 def first(tmp_path, recipients):
     """Return the folder that has deployed the cluster."""
-    return OperatorFolder(tmp_path / "a").write_inventory(pki=shared_pki(*recipients)).deploy()
+    folder = OperatorFolder(tmp_path / "a").write_inventory(pki=shared_pki(*recipients))
+    folder.warnings = built_once("shared store", tmp_path, lambda: folder.deploy().warnings)
+    return folder
 
 
 @pytest.fixture

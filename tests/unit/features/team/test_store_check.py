@@ -14,13 +14,13 @@ from etcdctl_remote.engine.session.task_policy import BackupRecord, read_policy,
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.pki.generation import Due, Formed
 from tests.shells import runs
-from tests.unit.features.team.team import NODES, RENEW, OperatorFolder
+from tests.unit.features.team.team import NODES, RENEW, deployed_folder
 
 
 @pytest.fixture
 def first(tmp_path):
     """Return the folder that has deployed the cluster."""
-    return OperatorFolder(tmp_path / "a").write_inventory().deploy()
+    return deployed_folder(tmp_path)
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ from etcdctl_remote.features.team.taking_over import takes_over
 from etcdctl_remote.values.ending import Ending
 from tests import released
 from tests.shells import runs
-from tests.unit.features.team.team import NODES, OperatorFolder, deploy_as_released
+from tests.unit.features.team.team import NODES, OperatorFolder, deploy_as_released, deployed_folder
 
 STATUS = read_policy("status")
 RESTART = upkeep_policy("restart", Ending("restart"))
@@ -24,7 +24,7 @@ class Killed(Exception):
 
 @pytest.fixture
 def folder(tmp_path):
-    return OperatorFolder(tmp_path / "a").write_inventory().deploy()
+    return deployed_folder(tmp_path)
 
 
 def begin(folder, policy=DEPLOY, hosts=NODES):

@@ -139,9 +139,7 @@ def test_start_ends_a_recovery_that_has_not_reached_an_emptied_host_and_leaves_i
     """n3 has lost its data, and has no marker that names the old cluster. So `start` sees no mix of old and new data."""
     for name in ("n1", "n3"):
         lose_data(terminal.world, name)
-    terminal.return_to(
-        next(each for each in terminal.kill_points("recover") if "after n2: move" in each.title)
-    )
+    terminal.kill_after("recover", "n2: move")
     assert terminal.run("start").code == exit_codes.FAILED
     assert terminal.world.holds() == [["first", "second"], ["first", "second"], None]  # keys of n1 to n3
     assert commands_in(advice_of_status(terminal)) == ["replace-node --name n3"]

@@ -47,13 +47,25 @@ class PasswordChange(Change):
         return usual | {"users": [(name.replace("@3", "@2"), roles) for name, roles in usual["users"]]}
 
 
-def prepare_change(name, folder, monkeypatch):
-    """Deploy the cluster of a case, run its command once, and return the `Change` with that run's kill points."""
+def deployed_case(name, folder, monkeypatch):
     case = CASES[name]
     terminal = deployed_site(folder, monkeypatch, size=case.size, version=case.version, rolling=True)
     if case.new_node:
         terminal.edit("nodes:\n", f"nodes:\n{node_line(case.new_node)}")
-    return (PasswordChange if name == "passwords" else Change)(terminal, case.command)
+    return terminal
+
+
+def prepare_change(name, folder, monkeypatch):
+    """Deploy the cluster of a case, run its command once, and return the `Change` with that run's kill points."""
+    terminal = deployed_case(name, folder, monkeypatch)
+    return (PasswordChange if name == "passwords" else Change)(terminal, CASES[name].command)
+
+
+def killed_change(name, title, folder, monkeypatch):
+    """Return the terminal of a case whose command was killed after the step with this title."""
+    terminal = deployed_case(name, folder, monkeypatch)
+    terminal.kill_after(CASES[name].command, title)
+    return terminal
 
 
 def lose_n1(terminal):
@@ -114,9 +126,7 @@ def test_advice_ends_a_killed_change_while_a_host_is_away(name, host, tmp_path, 
     ],
 )
 def test_going_back_after_a_kill_leaves_no_link_to_the_other_version(name, back, tmp_path, monkeypatch):
-    change = prepare_change(name, tmp_path, monkeypatch)
-    terminal = change.terminal
-    terminal.return_to(first_moment(change.kill_points, "after n2: write /usr/local/bin/etcd"))
+    terminal = killed_change(name, "n2: write /usr/local/bin/etcd", tmp_path, monkeypatch)
     terminal.must(back)
     terminal.must("plan")
 
@@ -172,21 +182,20 @@ def test_removing_the_new_node_gives_up_its_addition_at_any_step(tmp_path, monke
 @pytest.mark.slow
 def test_status_has_advice_for_a_learner_that_no_note_explains(tmp_path, monkeypatch):
     """The learner was added by hand, or by a release that wrote no note."""
-    change = prepare_change("add", tmp_path, monkeypatch)
-    terminal = change.terminal
-    terminal.return_to(first_moment(change.kill_points, "after n5: start etcd"))
+    terminal = killed_change("add", "n5: start etcd", tmp_path, monkeypatch)
     del terminal.world.machines["n5"].paths[Layout.PENDING_CHANGE]
     status = terminal.must("status -o json").json()
-    assert (status["advice_codes"], commands_in(status["advice"])) == (["learner"], [change.command])
+    assert (status["advice_codes"], commands_in(status["advice"])) == (["learner"], [CASES["add"].command])
 
 
 @pytest.mark.slow
 def test_after_an_upgrade_a_colleagues_status_reports_only_the_changed_version(tmp_path, monkeypatch):
     """The default settings differ between the versions, but the inventory does not set them."""
-    change = prepare_change("upgrade", tmp_path, monkeypatch)
-    terminal = change.terminal
+    terminal = deployed_case("upgrade", tmp_path, monkeypatch)
+    start = terminal.save()
+    terminal.must(CASES["upgrade"].command)
     # The hosts stay upgraded, but the operator's folder is the one from before the upgrade.
-    terminal.return_to(replace(terminal.save(), folder=change.start.folder))
+    terminal.return_to(replace(terminal.save(), folder=start.folder))
     (line,) = advice_of_status(terminal)
     assert line.startswith("`version` was set to 3.6.18 by ")
 

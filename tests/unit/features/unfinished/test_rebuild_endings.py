@@ -29,6 +29,7 @@ from tests.simulation.endings import (
     allow_rebuilds,
     commands_in,
     deployed_site,
+    fetched_backup,
     take_simulated_backups,
 )
 from tests.unit.features.backups.stored.manifests import manifest
@@ -37,14 +38,18 @@ from tests.unit.features.backups.stored.manifests import manifest
 @pytest.fixture
 def terminal(tmp_path, monkeypatch):
     terminal = deployed_site(tmp_path, monkeypatch, with_auth=False)
-    allow_rebuilds(terminal.world)
     back_up = take_simulated_backups(terminal, tmp_path, monkeypatch)
-    back_up("before-auth")
-    terminal.edit("auth: false", "auth: true")
-    terminal.must("deploy")
-    back_up("old-passwords")
-    terminal.must("rotate-certs --passwords")
-    terminal.world.write("second")
+
+    def live():
+        allow_rebuilds(terminal.world)
+        back_up("before-auth")
+        terminal.edit("auth: false", "auth: true")
+        terminal.must("deploy")
+        back_up("old-passwords")
+        terminal.must("rotate-certs --passwords")
+        terminal.world.write("second")
+
+    terminal.prepare_once("two backups", live)
     return terminal
 
 
@@ -115,8 +120,7 @@ def test_start_turns_auth_on_after_a_restore_that_was_killed_once_its_members_ra
 
 @pytest.mark.slow
 def test_status_leaves_auth_to_the_command_that_ends_a_restore(terminal):
-    moments = terminal.kill_points(restore_before_auth(terminal))
-    terminal.return_to([moment for moment in moments if moment.title.endswith("start etcd")][-1])
+    terminal.kill_after(restore_before_auth(terminal), "start etcd", skip=2)
     status = terminal.must("status -o json").json()
     auth_advice = status["advice"][status["advice_codes"].index("auth-off")]
     assert commands_in([auth_advice]) == ["start"]
@@ -152,8 +156,7 @@ def test_advice_moves_the_last_member_which_has_its_new_data_but_its_old_unit(te
 @pytest.mark.slow
 def test_the_last_line_of_an_undo_says_whether_it_has_replaced_data(terminal):
     terminal.must(restore_before_auth(terminal))
-    moments = terminal.kill_points(restore_old_passwords(terminal))
-    terminal.return_to(next(moment for moment in moments if "restore the snapshot" in moment.title))
+    terminal.kill_after(restore_old_passwords(terminal), "restore the snapshot")
     # The first undo only ends the killed restore, which had moved no data. The second undoes the earlier restore.
     assert "this run has replaced no data" in terminal.must(UNDO).out
     assert "the cluster runs with the data from before the restore" in terminal.must(UNDO).out
@@ -162,8 +165,7 @@ def test_the_last_line_of_an_undo_says_whether_it_has_replaced_data(terminal):
 @pytest.mark.slow
 def test_the_run_that_finishes_an_undo_says_that_the_previous_data_is_back(terminal):
     terminal.must(restore_before_auth(terminal))
-    moments = terminal.kill_points(UNDO)
-    terminal.return_to(next(moment for moment in moments if "after n3: start" in moment.title))
+    terminal.kill_after(UNDO, "n3: start")
     assert "the cluster runs with the data from before the restore" in terminal.must(UNDO).out
 
 
@@ -227,11 +229,14 @@ def test_a_restore_that_failed_for_a_client_does_not_block_a_deliberate_one(term
 
 @pytest.mark.slow
 def test_a_retry_that_takes_a_newer_backup_is_a_repetition_too(terminal, script, monkeypatch, tmp_path):
-    moments = terminal.kill_points(restore_old_passwords(terminal))
-    terminal.return_to([moment for moment in moments if moment.title.endswith("data is in place")][-1])
+    terminal.kill_after(restore_old_passwords(terminal), "data is in place", skip=2)
     # Cron takes a backup of the restored data, which `latest` then means.
     (restored_id,) = terminal.world.observe().cluster_ids
-    newer = FetchedBackup(tmp_path / "old-passwords", "newer", replace(manifest(), cluster_id=restored_id))
+    newer = FetchedBackup(
+        fetched_backup(terminal, tmp_path, "old-passwords").path,
+        "newer",
+        replace(manifest(), cluster_id=restored_id),
+    )
     monkeypatch.setattr(recovery, "choose_backup", lambda *_, **__: newer)
     monkeypatch.setattr(restore_module, "better_copies", lambda *_, **__: Plan(""))
     terminal.world.write("since")
@@ -243,9 +248,7 @@ def test_a_retry_that_takes_a_newer_backup_is_a_repetition_too(terminal, script,
 @pytest.mark.slow
 def test_a_restore_whose_end_only_one_host_has_recorded_is_not_repeated(terminal, script):
     restore = restore_old_passwords(terminal)
-    moments = terminal.kill_points(restore)
-    ends = (moment for moment in moments if moment.title.endswith("that the task has finished"))
-    terminal.return_to(next(moment for moment in ends if moment.title.startswith("after")))
+    terminal.kill_after(restore, "that the task has finished")
     terminal.world.write("since")
     assert script(restore).code == exit_codes.REFUSED
     assert script("deploy").code == 0
@@ -265,8 +268,7 @@ def test_the_retry_of_an_undo_or_a_recovery_keeps_newer_writes(terminal, script,
 def test_the_undo_of_a_preparation_does_not_fail_for_a_client(terminal, script):
     """A script would try again, and so undo the restore before."""
     terminal.must(restore_before_auth(terminal))
-    moments = terminal.kill_points(restore_old_passwords(terminal))
-    terminal.return_to(next(moment for moment in moments if "restore the snapshot" in moment.title))
+    terminal.kill_after(restore_old_passwords(terminal), "restore the snapshot")
     terminal.world.site.take_away("app1")
     assert script(UNDO).code == 0, terminal.transcript[-1]
 
@@ -285,10 +287,9 @@ def test_status_says_at_each_step_of_a_change_of_passwords_that_the_old_one_work
 def test_an_outdated_folder_is_told_to_catch_up_before_it_ends_a_restore(terminal, change, code):
     outdated = terminal.save()
     terminal.must(f"rotate-certs {change}")
-    moments = terminal.kill_points(restore_before_auth(terminal))
-    in_place = [moment for moment in moments if moment.title.endswith("that the data is in place")][-1]
+    terminal.kill_after(restore_before_auth(terminal), "that the data is in place", skip=2)
     # The hosts have the restored data, but the operator's folder is the one from before `rotate-certs`.
-    terminal.return_to(replace(in_place, folder=outdated.folder))
+    terminal.return_to(replace(terminal.save(), folder=outdated.folder))
     status = terminal.must("status -o json").json()
     assert code in status["advice_codes"]
     started = terminal.run("start")

@@ -24,18 +24,8 @@ def terminal(tmp_path, monkeypatch):
     return deployed_site(tmp_path, monkeypatch, rolling=True)
 
 
-def kill(terminal, command, title, skip=0):
-    """Leave the site as a kill at a step with this title would, after `skip` such steps."""
-    moments = [moment for moment in terminal.kill_points(command) if title in moment.title]
-    terminal.return_to(moments[skip])
-
-
 def kill_after_restarts(terminal, command, count):
-    moments = terminal.kill_points(command)
-    restarts = [
-        moment for moment in moments if moment.title.startswith("after") and "restart etcd" in moment.title
-    ]
-    terminal.return_to(restarts[count - 1])
+    terminal.kill_after(command, "restart etcd", skip=count - 1)
 
 
 def advice(terminal):
@@ -88,7 +78,7 @@ def test_a_killed_change_of_the_port_is_named_and_its_last_endpoint_stays(termin
 def test_a_replacement_is_named_after_its_new_host_has_died(terminal):
     terminal.edit("nodes:\n", f"nodes:\n{node_line('n4')}")
     command = "replace-node --name n3 --with n4"
-    kill(terminal, command, "promote n4 to a voter", skip=-1)
+    terminal.kill_after(command, "promote n4 to a voter")
     terminal.world.site.take_away("n4")
     found = advice(terminal)
     assert commands_in([found["member-change-unfinished"]]) == [command, "remove-node --name n4"]
@@ -157,7 +147,7 @@ def test_a_destroy_records_its_end_on_the_uninstalled_hosts(terminal):
 
 @pytest.mark.parametrize(("command", "title"), [("stop", "before n1: stop"), ("destroy", "after n1: stop")])
 def test_start_gives_up_an_outage(terminal, command, title):
-    kill(terminal, command, title)
+    terminal.return_to(next(moment for moment in terminal.kill_points(command) if title in moment.title))
     assert commands_in([advice(terminal)["change-unfinished"]]) == [command, "start"]
     terminal.must("start")
     assert advice(terminal) == {}

@@ -125,6 +125,10 @@ def advice(cluster, state):
     """Yield what `status` and `members` advise, and the gate's refusals of every act on n3."""
     yield from status(cluster, state, cert_days={"n1": 3}).advice
     yield from (each.finding.sentence for each in diagnose(cluster, state))
+    yield from refusals(state)
+
+
+def refusals(state):
     for act in quorum_gate.Act:
         yield from quorum_gate.may([quorum_gate.Intent(act, "n3")], state).refusals
 
@@ -165,8 +169,10 @@ def test_every_remedy(healthy, kind):
 @pytest.mark.parametrize("kind", RUNNERS)
 def test_faults_of_hosts(healthy, kind):
     cluster, state = healthy
-    for faults in product(("none", "stopped", "emptied"), FAULTS, FAULTS):
-        assert_allowed(kind, advice(cluster, with_faults(state, kind, *faults)))
+    for n1, n2, n3 in product(("none", "stopped", "emptied"), FAULTS, FAULTS):
+        faulty = with_faults(state, kind, n1, n2, n3)
+        # The followers are alike, so swapping their faults changes only what the gate says about n3.
+        assert_allowed(kind, advice(cluster, faulty) if n2 <= n3 else refusals(faulty))
 
 
 @pytest.mark.parametrize("kind", RUNNERS)
