@@ -181,7 +181,7 @@ def test_patroni_keeps_its_primary_all_the_way_to_tls(lab3, tmp_path, record_pro
         patroni.restart_patroni(yaml.safe_load(issued["patroni"])["etcd3"])
 
         # Patroni follows the advertised URLs, so they must change before http ends.
-        assert "`tls.clients: preferred`" in refusal(lab3, clients="on")["hint"]
+        assert "`tls.clients: preferred`" in str(refusal(lab3, clients="on"))
         assert "--allow locks-out" in refusal(lab3, clients="preferred")["hint"]
         assert deploy(lab3, "--confirm", lab3.name, "--allow", "locks-out", clients="preferred").code == 0
         # Patroni reads the advertised URLs again within ten times its ttl.

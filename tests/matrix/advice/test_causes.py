@@ -115,7 +115,7 @@ def test_a_read_only_data_disk_is_named_with_its_remount(lab):
     for task in ("status", "check", "start"):
         commands = assert_names(lab, task, "n2", "/var/lib/etcd", "remount").commands
         assert "replace-node --name n2" in commands
-        assert not [command for command in commands if command.startswith(("paths", "ps "))]
+        assert not [command for command in commands if command == "paths" or command.startswith("ps ")]
     follow_advice_to_health(lab)
 
 

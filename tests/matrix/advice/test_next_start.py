@@ -140,7 +140,7 @@ def test_a_cluster_whose_members_were_ejected_is_degraded(lab):
     until(lambda: len([pid for pid in drive.pids(lab).values() if pid]) == 1, pause=0.5)
     status = drive.document(lab, "status")
     assert status["state"] == "degraded"
-    assert {node for finding in status["findings"] for node in finding["nodes"]} == {"n1", "n3"}
+    assert [member["node"] for member in status["members"] if member["error"]] == ["n1", "n3"]
 
 
 def test_a_first_deploy_refuses_a_setting_that_an_earlier_cluster_has_left(lab3):

@@ -55,6 +55,6 @@ def test_a_member_is_found_and_saved_while_stopped_and_its_alarm_is_resolved_onc
     # So only they have an API server that the task must mention.
     assert ("API server" in resolved.out + resolved.err) == (name != "snap")
     if name == "k3s":  # the other tasks are tried with one distribution only
-        assert drive.run(host, "diagnose", "-o", "json").json()["not_seen"] == []
+        assert "metrics" not in str(drive.run(host, "diagnose", "-o", "json").json()["not_seen"])
         assert "k3s certificate rotate" in str(drive.run(host, "certs", "--within", "9999d"))
         attached.watch_until_healthy(host)

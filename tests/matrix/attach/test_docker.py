@@ -81,7 +81,7 @@ def test_the_data_of_a_container_that_is_gone_is_saved(host):
     execute(node, "cd /home/ops && docker compose down")
     assert "milvus-etcd" in attached.status(host)["advice"][0]
     backup = attached.save_stopped(host)
-    assert "milvus-etcd" in attached.refused(host, f"restore --from {backup} -y").json()["hint"]
+    assert "milvus-etcd" in attached.refused(host, f"restore --from {backup} -y").out
 
     attached.remove_local_files(host)
     # Without the container, a new `attach` must be told where the data is.

@@ -87,7 +87,7 @@ def test_a_crashing_member_is_found_and_explained(k8s):
     (advice,) = attached.status(k8s)["advice"]
     assert "--no-such-flag" in advice
     assert "/etc/kubernetes/manifests/etcd.yaml" in advice
-    assert attached.ends(k8s, 0, "remove-node --name n3 -n").json()["danger_codes"] == ["not-running"]
+    attached.ends(k8s, 0, "remove-node --name n3 -n", codes="not-running")
 
     kubelet.edit_etcd(node, "/no-such-flag/d")
     attached.await_healthy(k8s)
