@@ -127,7 +127,7 @@ def test_on_our_own_cluster_neither_a_stray_etcd_nor_a_wal_dir_costs_a_member(la
     until(
         lambda: execute(n4, "ss -Hltn 'sport = :2379'; :") and execute(n4, f"ls {DATA}/member/wal; :"), "etcd"
     )
-    advice_with(status(lab), "not-ours", "n4", DATA)
+    assert "stray.service" in str(status(lab)["advice"])
     refusal = drive.ends(lab, exit_codes.REFUSED, "add-node", "--name", "n4", "-y")
     assert refusal.host_codes == {"n4": "not-ours"}
     assert not re.search("replace-node|restore", refusal.err)
