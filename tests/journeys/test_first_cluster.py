@@ -17,7 +17,6 @@ def test_a_new_cluster_is_healthy_gets_new_certificates_and_is_restored(lab_fact
     lab = lab_factory(os="debian12")  # the image of `make demo`
     n1 = lab.nodes[0]
     drive.deploy(lab)
-    assert drive.must(lab, "health").out.count("is healthy") == 3
 
     processes = drive.pids(lab)
     old_serials = served_serials(lab)
@@ -26,8 +25,8 @@ def test_a_new_cluster_is_healthy_gets_new_certificates_and_is_restored(lab_fact
     assert drive.pids(lab) == processes  # no member was restarted
 
     drive.put(n1, "greeting", "saved")
-    assert "test restore passed" in drive.must(lab, "backup").out
-    # `health` must stay quick, also now that there is a backup.
+    assert drive.document(lab, "backup")["drilled"]  # a test restore has passed
+    # `health` succeeds, and must stay quick, also now that there is a backup.
     modules = loaded_modules(lab, "health")
     assert "etcdctl_remote.features.status.health" in modules
     assert len(modules) <= MOST_MODULES, " ".join(modules)

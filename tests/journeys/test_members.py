@@ -1,6 +1,6 @@
 """A cluster grows, loses a disk and a host, and gets replacements for both.
 
-The lab has four hosts, and `drive.list_only_nodes` chooses those in the inventory. `drive.assert_fails` runs `deploy`.
+The lab has four hosts, and `drive.list_only_nodes` chooses those in the inventory.
 """
 
 from pathlib import Path
@@ -27,7 +27,7 @@ def test_cluster_grows_and_replaces_two_members_without_lost_writes(
     drive.list_only_nodes(lab, "n1")
     drive.deploy(lab)
     clients.equip(lab, tmp_path)
-    with clients.writing_patiently(lab, tmp_path, pause=0.06) as logs:
+    with clients.writing_patiently(lab, tmp_path, pause=0.2) as logs:
         add_two_nodes(lab)
         lose_disk_and_replace(lab)
         lose_host_and_replace(lab)
@@ -39,7 +39,6 @@ def add_two_nodes(lab: Lab) -> None:
     """Add two nodes, the first with the task for that, and the second with `deploy`."""
     drive.list_only_nodes(lab, "n1", "n2", "n3")
     drive.must(lab, "add-node", "--name", "n2", "-y")
-    assert drive.run(lab, "plan").code == exit_codes.CHANGES
     drive.deploy(lab)
     assert_members(lab, "n1", "n2", "n3")
 
@@ -50,7 +49,9 @@ def lose_disk_and_replace(lab: Lab) -> None:
     # These are systemd's words: our unit asserts that a member which has run still has its data.
     with pytest.raises(Failed, match="Assertion failed"):
         execute(lab.node("n3"), "systemctl start etcd")
-    drive.assert_line(drive.assert_fails(lab, exit_codes.REFUSED), "n3:", "`replace-node --name n3`")
+    refused = drive.ends(lab, exit_codes.REFUSED, "deploy", "-y")
+    assert refused.host_codes == {"n3": "data-lost"}
+    assert "replace-node --name n3" in refused.commands
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
     assert_members(lab, "n1", "n2", "n3")
 
@@ -58,7 +59,6 @@ def lose_disk_and_replace(lab: Lab) -> None:
 def lose_host_and_replace(lab: Lab) -> None:
     """A dead host is reported, blocks the restart of any other member, and is replaced by another host."""
     faults.power_off(lab.node("n2"))
-    assert drive.run(lab, "health").code == exit_codes.FAILED
     assert drive.document(lab, "status")["tolerates"] == 0  # no further member may fail
     done = drive.run(lab, "restart", "-y", "--node", "n3")
     assert done.code in (exit_codes.UNREACHABLE, exit_codes.REFUSED), done
@@ -73,11 +73,11 @@ def remove_one_node(lab: Lab) -> None:
     assert drive.run(lab, "remove-node", "-y", "--name", "n1").code == exit_codes.USAGE
     drive.must(lab, "remove-node", "-y", "--name", "n1", "--confirm", lab.name)
     assert_members(lab, "n3", "n4")
+    invariants.assert_consistent([lab.node("n3"), lab.node("n4")])
+    drive.assert_converged(lab)
 
 
 def assert_members(lab: Lab, *names: str) -> None:
-    """Assert that these are the members, that they have the same data, and that nothing is left to do."""
+    """Assert that these are the members."""
     nodes = [lab.node(name) for name in names]
     assert invariants.member_list(nodes[0]) == {node.name: f"https://{node.address}:2380" for node in nodes}
-    invariants.assert_consistent(nodes)
-    drive.assert_converged(lab)

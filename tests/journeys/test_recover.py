@@ -20,14 +20,9 @@ def test_recover_keeps_every_write_in_the_survivors_log(lab3: Lab, tmp_path: Pat
     drive.deploy(lab3)
     survivor, *others = lab3.nodes
 
-    # While the cluster has a quorum, `recover` refuses.
-    drive.assert_fails(
-        lab3,
-        exit_codes.REFUSED,
-        "has a quorum, so there is nothing to recover",
-        "replace-node",
-        task="recover",
-    )
+    # While the cluster has a quorum, `recover` refuses, and advises to replace a lost member.
+    refused = drive.ends(lab3, exit_codes.REFUSED, "recover", "--confirm", lab3.name)
+    assert "replace-node --name NODE" in refused.commands
 
     # Lose two hosts while clients write. The writer "fresh" puts the keys fresh/N, with a new N each time.
     clients.equip(lab3, tmp_path)
@@ -39,7 +34,7 @@ def test_recover_keeps_every_write_in_the_survivors_log(lab3: Lab, tmp_path: Pat
     assert acknowledged & logged  # there is something to recover
 
     # `deploy` refuses, and names the task that helps.
-    drive.assert_fails(lab3, exit_codes.REFUSED, "lost its quorum", "`recover`")
+    assert "recover" in drive.ends(lab3, exit_codes.REFUSED, "deploy", "-y", codes="no-quorum").commands
     drive.must(lab3, "recover", "--confirm", lab3.name)
     recovered = execute(others[0], "etcdctl.sh get --prefix fresh/ --keys-only | grep . | cut -d/ -f2")
     assert set(map(int, recovered.split())) >= logged

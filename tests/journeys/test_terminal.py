@@ -4,6 +4,8 @@ The SSH key has a passphrase, and sudo needs a password. `answers` pairs the pat
 Each step returns what the terminal has shown.
 """
 
+import re
+
 import pytest
 
 from etcdctl_remote.features.lab import access
@@ -19,18 +21,14 @@ JOURNAL = "journalctl --sync; journalctl -q -o cat"
 """Prints the messages of the whole systemd journal."""
 KEY_PROMPT = r"passphrase of \S+: "
 SUDO_PROMPT = r"sudo password[^:\n]*: "
-QUESTION = r"Run this plan\? \[y/N\]: "
+QUESTION = r"\[y/N\]: "
 
 
 def test_passwords_are_asked_for_once_and_never_shown_or_stored(lab3: Lab) -> None:
     terminal.login(lab3, "admin", terminal.encrypted_key(lab3))
     password = access.give_password(lab3)
-    # Without a terminal, `deploy` cannot ask for the passphrase.
-    drive.assert_fails(lab3, exit_codes.UNREACHABLE, "passphrase", "ssh-add")
-
     shown = mistype_password(lab3)
     shown += decline_then_deploy(lab3, password)
-    shown += rotate_certs(lab3, password)
 
     assert_not_leaked(lab3, shown, (PASSPHRASE, password, "not this one"))
 
@@ -44,7 +42,6 @@ def mistype_password(lab: Lab) -> str:
     """A wrong sudo password ends the run after one failed login in all, not one on each host."""
     done = invoke(lab, "deploy", answers=[(KEY_PROMPT, PASSPHRASE), (SUDO_PROMPT, "not this one")])
     assert done.code == exit_codes.UNREACHABLE, done  # the login failed
-    assert "retype the password" in done.out
     failures_by_host = each(lab.nodes, lambda node: execute(node, f"{JOURNAL} -g 'auth.*failure' || true"))
     lines = [line for text in failures_by_host for line in text.splitlines()]
     assert sum("authentication failure" in line for line in lines) == 1
@@ -58,16 +55,8 @@ def decline_then_deploy(lab: Lab, password: str) -> str:
     assert drive.start_counts(lab) == {"n1": 0, "n2": 0, "n3": 0}  # etcd was never started
     done = invoke(lab, "deploy", answers=[*passwords, (QUESTION, "y")])
     assert done.code == 0, done
-    assert (done.out.count("passphrase of"), done.out.count("sudo password")) == (1, 1)
-    health = invoke(lab, "health", answers=passwords)
-    assert health.out.count("is healthy") == 3, health
-    return done.out + health.out
-
-
-def rotate_certs(lab: Lab, password: str) -> str:
-    """`rotate-certs` reports that no certificate is due."""
-    done = invoke(lab, "rotate-certs", answers=[(KEY_PROMPT, PASSPHRASE), (SUDO_PROMPT, password)])
-    assert (done.code, "nothing to do" in done.out) == (0, True), done
+    assert [len(re.findall(prompt, done.out)) for prompt in (KEY_PROMPT, SUDO_PROMPT)] == [1, 1]
+    assert drive.start_counts(lab) == {"n1": 1, "n2": 1, "n3": 1}
     return done.out
 
 

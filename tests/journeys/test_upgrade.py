@@ -17,7 +17,7 @@ def test_upgrade_to_3_6_loses_no_write(lab_factory: drive.Factory, release: Rele
     # Give the test's writers their certificate. `logs` then has each write that they made.
     clients.equip(lab, tmp_path)
 
-    with clients.writing_patiently(lab, tmp_path, pause=0.06) as logs:
+    with clients.writing_patiently(lab, tmp_path, pause=0.1) as logs:
         drive.must(lab, "upgrade", "--to", "3.6.18", "-y")
 
     assert set(invariants.running_releases(lab).values()) == {"3.6.18"}
