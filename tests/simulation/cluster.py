@@ -13,11 +13,13 @@ each part simulates. Two parts are always there, and a test adds those that it n
     world = deployed_world(desired_cluster(tmp_path))
     world.snapshots = Snapshots(world)
 
-A step goes to the parts in the order of `World.parts`, until one has simulated it. An observation passes through them in
+A step goes to the parts in the order of the fields, until one has simulated it. An observation passes through them in
 the opposite order, so the first part has the last word.
 
 To simulate a new step, add a `case` to the `do` of the part that has its state, or to `Basics`. For a new subject, write a
 `Part`, give it a field, and name it in `World.parts`.
+
+The builders give a test a copy of a cluster that was deployed once: see `prototypes.py`.
 """
 
 import itertools
@@ -74,36 +76,36 @@ class World:
     machines: dict[str, Machine]
     _: KW_ONLY
 
-    basics: Basics = field(init=False)
-    """Users, files, units, starts and stops, leadership, and moving or deleting data."""
-    membership: Membership = field(init=False)
-    """Adding, promoting, moving and removing members."""
-    snapshots: Snapshots | None = None
-    """Making, editing and restoring snapshots, and swapping data."""
-    addresses: Addresses | None = None
-    """No steps. A member that was started for an old address is unreachable."""
-    releases: Releases | None = None
-    """Trial starts, downgrades, and the checks before an upgrade."""
-    databases: Databases | None = None
-    """Defragmentation, compaction and alarms."""
-    kubernetes: Kubernetes | None = None
-    """Writing keys beside Kubernetes' controllers."""
-    attached: Attached | None = None
-    """API servers and uploaded programs, on a cluster that another tool runs."""
-    rejoining: Rejoining | None = None
-    """Adding a learner to such a cluster, and receiving its data."""
-    site: Site | None = None
-    """Clients' files, etcd's accounts, timers' backups and the shared store. A `Terminal` needs it."""
-    damage: Damage | None = None
-    """No steps. Members have lost files, or have diverged."""
-    keys: Keys | None = None
-    """Writing keys that have a history, which snapshots keep."""
-    adoption: Adoption | None = None
-    """Taking over members from another tool's units, and giving them back."""
-    reinstall: Reinstall | None = None
-    """Stopping and retiring the unused etcd of another installation."""
     custom: Part | None = None
     """What only one test file needs."""
+    reinstall: Reinstall | None = None
+    """Stopping and retiring the unused etcd of another installation."""
+    adoption: Adoption | None = None
+    """Taking over members from another tool's units, and giving them back."""
+    keys: Keys | None = None
+    """Writing keys that have a history, which snapshots keep."""
+    damage: Damage | None = None
+    """No steps. Members have lost files, or have diverged."""
+    site: Site | None = None
+    """Clients' files, etcd's accounts, timers' backups and the shared store. A `Terminal` needs it."""
+    rejoining: Rejoining | None = None
+    """Adding a learner to such a cluster, and receiving its data."""
+    attached: Attached | None = None
+    """API servers and uploaded programs, on a cluster that another tool runs."""
+    kubernetes: Kubernetes | None = None
+    """Writing keys beside Kubernetes' controllers."""
+    databases: Databases | None = None
+    """Defragmentation, compaction and alarms."""
+    releases: Releases | None = None
+    """Trial starts, downgrades, and the checks before an upgrade."""
+    membership: Membership = field(init=False)
+    """Adding, promoting, moving and removing members."""
+    addresses: Addresses | None = None
+    """No steps. A member that was started for an old address is unreachable."""
+    snapshots: Snapshots | None = None
+    """Making, editing and restoring snapshots, and swapping data."""
+    basics: Basics = field(init=False)
+    """Users, files, units, starts and stops, leadership, and moving or deleting data."""
 
     acknowledged: list[str] = field(default_factory=list)
     led: bool = False
