@@ -50,7 +50,7 @@ def test_every_advised_command_ends_a_killed_adoption(command, tmp_path, monkeyp
 def test_status_advises_only_the_ends_of_an_adoption_that_has_not_reached_every_host(tmp_path, monkeypatch):
     terminal = adoptable_site(tmp_path, monkeypatch)
     # Kill the adoption after its first step on n2.
-    terminal.kill_after("adopt", "n2:")
+    terminal.return_to(next(each for each in terminal.kill_points("adopt") if "after n2:" in each.title))
     # Advice about TLS has nothing to do with the adoption.
     advice = [line for line in advice_of_status(terminal) if "TLS" not in line]
     assert commands_in(advice) == ["adopt", "adopt --undo"]
