@@ -66,9 +66,9 @@ def install(version: str, folder: Path) -> Installed:
     environment = folder / version / "environment"
     python = str(environment / "bin/python")
     if not environment.exists():
+        lock = unpack_sources(version, source) / "requirements.lock"
         base = sys.executable if version in since(FIRST_ON_OUR_PYTHON) else "/usr/bin/python3"
         subprocess.run([base, "-m", "venv", "--without-pip", environment], check=True)
-        lock = unpack_sources(version, source) / "requirements.lock"
         dependencies = folder / hashlib.sha256(lock.read_bytes()).hexdigest()
         if _pins(lock) <= _pins(ROOT / "requirements.lock"):
             # Its .pth files, which name this checkout, are not read.

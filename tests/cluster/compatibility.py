@@ -1,11 +1,12 @@
 """Shared steps for tests that deploy with a released version and continue with this checkout."""
 
 import json
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from etcdctl_remote.features.lab.model import Lab
-from tests.released import Installed
+from tests.released import Installed, since
 from tests.waiting import until
 
 from . import drive, folders, invariants
@@ -19,6 +20,8 @@ STOPPED = "stop etcd"
 MOVED_ASIDE = "move * aside*"
 SWITCHED = "write /etc/etcd/identity"
 STARTED = "start etcd"
+SERVING = "record * that the data is in place"
+MEMBER_REMOVED = "remove n3 *"
 """Titles of steps in the released versions, to kill them at."""
 
 
@@ -37,18 +40,39 @@ def kill_after(lab: Lab, release: Installed, step: str, *words: str) -> None:
     assert done.code == KILLED, done
 
 
+@dataclass(frozen=True)
+class Former:
+    """A released version that works on a lab. Each command is a line of words."""
+
+    lab: Lab
+    release: Installed
+
+    @property
+    def program(self) -> tuple[str, ...]:
+        return program(self.release)
+
+    def is_since(self, version: str) -> bool:
+        return self.release.version in since(version)
+
+    def run(self, command: str, exit_code: int = 0) -> drive.Done:
+        done = drive.run(self.lab, *command.split(), program=self.program)
+        assert done.code == exit_code, done
+        return done
+
+    def change(self, command: str) -> drive.Done:
+        """Run a task, and accept its risks."""
+        return self.run(f"{command} -y --confirm {self.lab.name}")
+
+    def kill_after(self, step: str, command: str) -> None:
+        kill_after(self.lab, self.release, step, *command.split(), "-y", "--confirm", self.lab.name)
+
+
 def advice_codes(lab: Lab) -> list[str]:
     """Return the codes of what `status` advises, without rejected clients.
 
     Released versions do not mark their probes, so for half a minute `status` reports these like any other client's.
     """
     return [code for code in drive.document(lab, "status")["advice_codes"] if code != "client-rejected"]
-
-
-def listed_backups(lab: Lab) -> dict[str, Any]:
-    """Return what `backup.list` says about each backup of the only location, by name."""
-    (location,) = drive.document(lab, "backup.list")["stores"]
-    return {backup["name"]: backup for backup in location["backups"]}
 
 
 def member_ids(lab: Lab) -> dict[str, str]:
@@ -62,13 +86,11 @@ def await_learner(lab: Lab, name: str) -> None:
     until(lambda: starred in invariants.member_list(lab.nodes[0]), f"the learner {name}", pause=0.2)
 
 
-def assert_finished(lab: Lab, precious: str) -> None:
-    """Assert that exactly the lab's nodes vote, that each has this value, and that nothing is left to do."""
-    assert set(invariants.member_list(lab.nodes[0])) == {node.name for node in lab.nodes}
-    assert {drive.get(node, "precious") for node in lab.nodes} == {precious}
-    status = drive.document(lab, "status")
-    assert (status["state"], status["advice_codes"]) == ("healthy", []), status["advice"]
-    drive.assert_converged(lab)
+def deploy_without_restart(lab: Lab) -> None:
+    """Deploy with this checkout: only `etcdctl.sh` and the record change."""
+    with drive.assert_untouched(lab, but=r"/var/lib(/etcd|$)|/usr/local/bin(/etcdctl\.sh)?$"):
+        drive.must(lab, "deploy", "-y")
+        drive.assert_converged(lab)
 
 
 def share_store(lab: Lab, folder: Path) -> None:
@@ -79,13 +101,6 @@ def share_store(lab: Lab, folder: Path) -> None:
         "identity": str(folder / "identity"),
     }
     drive.edit(lab, pki=json.dumps({"shared": shared}))
-
-
-def deploy_without_restart(lab: Lab) -> None:
-    """Deploy with this checkout: only `etcdctl.sh` and the record change."""
-    with drive.assert_untouched(lab, but=r"/var/lib(/etcd|$)|/usr/local/bin(/etcdctl\.sh)?$"):
-        drive.must(lab, "deploy", "-y")
-        drive.assert_converged(lab)
 
 
 def last_change(lab: Lab, release: Installed) -> Any:
