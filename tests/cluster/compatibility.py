@@ -20,7 +20,7 @@ STOPPED = "stop etcd"
 MOVED_ASIDE = "move * aside*"
 SWITCHED = "write /etc/etcd/identity"
 STARTED = "start etcd"
-SERVING = "record * that the data is in place"
+SERVING = "record * that the data is in place"  # a step's title
 MEMBER_REMOVED = "remove n3 *"
 """Titles of steps in the released versions, to kill them at."""
 

@@ -486,18 +486,6 @@ def assert_untouched(lab: Lab, but: str = "") -> Iterator[None]:
     assert pids_after == pids_before
 
 
-def assert_fails(
-    lab: Lab, code: int, *phrases: str, task: str = "deploy", inventory: Path | None = None
-) -> Done:
-    """Run a task, and assert its exit code and that standard error contains each of `phrases`."""
-    confirmations = {"deploy": ("-y",), "start": ("-y",), "stop": ("--confirm", lab.name)}
-    done = run(lab, task, *confirmations.get(task, ()), inventory=inventory)
-    assert done.code == code, str(done)
-    missing = [word for word in phrases if word not in done.err]
-    assert not missing, f"not said: {missing}\n{done}"
-    return done
-
-
 def assert_line(done: Done, *words: str) -> None:
     """Assert that one line on standard error contains all these words."""
     assert list(lines_with(done.err, *words)), f"no line has all of {words}\n{done}"

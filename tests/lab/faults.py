@@ -82,11 +82,6 @@ def power_on_with_stuck_etcd(node: LabNode) -> None:
     until(lambda: node.handle().exec_run(["sh", "-c", awaited]).exit_code == 0, pause=0.2)
 
 
-def shut_down(node: LabNode) -> None:
-    """Shut a node down cleanly: systemd stops its units."""
-    node.handle().stop(timeout=30)
-
-
 def reboot(node: LabNode) -> None:
     """Shut a node down cleanly and start it again, with the same address and disks."""
     node.handle().restart(timeout=30)

@@ -37,7 +37,7 @@ def test_closed_parent_of_any_path_is_reported_before_the_first_deploy(lab3: Lab
     # `check` and `deploy` both print each host's fix.
     checked = drive.run(lab3, "check")
     with drive.assert_untouched(lab3):
-        refused = drive.assert_fails(lab3, exit_codes.REFUSED)
+        refused = drive.ends(lab3, exit_codes.REFUSED, "deploy", "-y")
     assert checked.code != 0
     for command in fixes.values():
         assert f"`{command}`" in " ".join(checked.out.split())
