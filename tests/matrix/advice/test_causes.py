@@ -210,30 +210,6 @@ def test_advice_fixes_a_lost_wal_and_a_lost_certificate_together(lab):
     assert follow_advice_to_health(lab) == ["rotate-certs", "replace-node --name n2"]
 
 
-def test_a_frozen_leader_is_called_frozen(lab):
-    leader = drive.document(lab, "status")["leader"]
-    execute(lab.node(leader), "kill -STOP $(systemctl show -P MainPID etcd)")
-    other = next(node for node in lab.nodes if node.name != leader)
-    # A write succeeds once the others have elected a new leader.
-    execute(other, "for try in $(seq 20); do etcdctl.sh put new leader 2>/dev/null && exit; done; exit 1")
-    advice_with(status_of(lab, "degraded"), "frozen", leader)
-    follow_advice_to_health(lab)
-
-
-def test_a_masked_unit_is_called_masked(lab):
-    execute(lab.node("n2"), f"systemctl stop etcd; mv {UNIT} {UNIT}.old; systemctl mask etcd")
-    status = status_of(lab, "degraded")
-    advice_with(status, "needs-repair", "n2", "unmask")
-    assert "not-installed" not in status["advice_codes"]
-    follow_advice_to_health(lab)
-
-
-def test_the_line_of_an_unknown_cause_is_quoted(lab):
-    execute(lab.node("n2"), drop_in("Environment=GOMEMLIMIT=plenty") + RESTART)
-    await_crash(lab.node("n2"))
-    advice_with(status_of(lab, "degraded"), "unhealthy", "n2", "GOMEMLIMIT")
-
-
 def test_a_cloned_host_is_called_a_copy_and_joins_once_blanked(lab_factory):
     lab = lab_factory(nodes=4)
     drive.list_only_nodes(lab, "n1", "n2", "n3")

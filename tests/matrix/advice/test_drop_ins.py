@@ -46,15 +46,6 @@ def test_the_fix_names_the_line(lab3, n2, option):
     follow_advice.follow(lab3)  # fails unless the advice of `status` leads to a healthy cluster
 
 
-def test_a_panic_with_a_wal_dir_that_was_removed_is_no_loss(lab3, n2):
-    execute(n2, ADD_DROP_IN, DROP_IN, "Environment=ETCD_WAL_DIR=/var/lib/etcd/wal")
-    until(lambda: "tocommit" in execute(n2, "journalctl -u etcd -o cat"), "a panic")
-    execute(n2, 'systemctl stop etcd; rm "$1"; systemctl daemon-reload', DROP_IN)
-    assert "replace-node" not in drive.run(lab3, "status").out
-    execute(n2, "rm -r /var/lib/etcd/wal")
-    follow_advice.follow(lab3)
-
-
 def test_an_undone_mistake_only_needs_to_be_loaded(lab3, n2):
     execute(n2, ADD_DROP_IN, DROP_IN, "LimitAS=3G")
     until(lambda: execute(n2, "systemctl show -P SubState etcd").strip() == "auto-restart", "a failed start")

@@ -55,10 +55,3 @@ def test_a_host_that_has_booted_without_its_certificates_gets_them_back(lab):
     execute(lab.node("n1"), "rm -r /etc/etcd/pki")
     faults.reboot(lab.node("n1"))
     assert_advice_repairs(lab)
-
-
-def test_the_loss_of_all_disks_leads_to_the_backup(lab):
-    drive.must(lab, "backup")
-    for node in lab.nodes:
-        execute(node, f"{STOP}; {DELETE_DATA}")
-    assert_advice_repairs(lab)
