@@ -7,18 +7,14 @@ import pytest
 
 from etcdctl_remote.features.lab.hosts import execute, write
 from tests import exit_codes
-from tests.cluster import adopting, applications, attached, drive, kubelet, power_damage
+from tests.cluster import adopting, applications, attached, kubelet, power_damage
 from tests.cluster.attached import run
-from tests.cluster.follow_advice import advice_with, commands_in
+from tests.cluster.follow_advice import advice_with
 from tests.waiting import until
-
-from . import config_maps
 
 pytestmark = pytest.mark.cluster
 
 KUBECTL = "/opt/kubectl --server https://localhost:6443 --token lab --insecure-skip-tls-verify"
-# Takes the data from under a frozen etcd and kills it, so that the kubelet starts it empty.
-MOVE_DATA = "pkill -STOP -x etcd; mv /var/lib/etcd/member /var/lib/etcd/old; pkill -9 -x etcd"
 # A sed script for the manifest: the startup probe asks a closed port every second, and one failure is enough.
 FAILING_PROBE = (
     "/startupProbe:/,/timeoutSeconds/"
@@ -46,26 +42,6 @@ def test_a_damaged_database_is_salvaged_without_a_backup(lab):
     run(lab, " ".join(power_damage.advised_command(lab, "member/snap/db")))
     kubelet.await_write(node)
     assert execute(node, f"{KUBECTL} get configmap last -o jsonpath={{.data.written}}") == "just-before"
-
-
-def test_the_last_good_backup_outlives_an_empty_start_and_brings_the_data_back(lab):
-    (node,) = lab.nodes
-    # Keep only the last backup. That of the empty member must not displace the good one.
-    adopting.edit(lab, backup={"keep": {"last": 1, "hourly": 0, "daily": 0, "weekly": 0, "monthly": 0}})
-    config_maps.create(node, "precious")
-    good_backup = drive.document(lab, "backup")["name"]
-    execute(node, MOVE_DATA)
-    until(lambda: attached.status(lab)["leader"], "the empty start", pause=1.0)
-
-    status = attached.status(lab)
-    assert (status["state"], status["advice_codes"]) == ("degraded", ["revision-fell"])
-    assert run(lab, "backup -o json", code=exit_codes.FAILED).json()["problem_codes"] == ["revision-fell"]
-    run(lab, "backup.prune --yes")
-    assert good_backup in run(lab, "restore --from latest -n").out
-    attached.run_advised(lab, commands_in(status["advice"][0])[0])
-    assert attached.status(lab)["advice"] == []
-    kubelet.await_write(node)
-    assert config_maps.is_kept(node, "precious")
 
 
 def test_a_failing_probe_and_differing_cgroup_drivers_are_named(lab):

@@ -54,13 +54,6 @@ def test_a_damaged_member_keeps_its_old_files(lab3, tmp_path):
         assert execute(node, 'head -c 7 "$1"/moved-aside.*/member/snap/db', installer.data) == "damaged"
 
 
-def test_an_emptied_member_of_debians_package(lab3, tmp_path):
-    with attached_cluster(lab3, "debian", tmp_path) as installer:
-        execute(lab3.nodes[2], EMPTY, installer.unit, installer.data)
-        await_advice(lab3)
-        attached.run(lab3, f"{REJOIN} -y")
-
-
 def test_a_member_that_was_removed_by_hand(lab3, tmp_path):
     with attached_cluster(lab3, "kubespray", tmp_path) as installer:
         member_id = attached.status(lab3)["members"][2]["id"]

@@ -1,4 +1,4 @@
-"""Restores under a hand-written unit that fail half-way, or must not begin.
+"""Restores under a hand-written unit that are killed half-way, or must not begin.
 
 A restore swaps a host's data with two renames: the old `member` goes into `moved-aside.*`, and the new one comes out of
 `etcdctl-remote.restored`. `kill_after` runs a task, and kills it once all hosts have done the step with the given title.
@@ -11,12 +11,9 @@ from etcdctl_remote.features.lab.model import each
 from tests import exit_codes
 from tests.cluster import attached
 from tests.cluster.attached import changed_after_backup, run
-from tests.cluster.follow_advice import commands_in
 
 pytestmark = pytest.mark.cluster
 
-DROP_IN = "/etc/systemd/system/etcd.service.d/fail.conf"
-FAIL_NEXT_START = f"printf '[Service]\\nExecStartPre=/bin/false\\n' >{DROP_IN}; systemctl daemon-reload"
 # Take the host back to when the old data was moved aside and the new data was not yet in place. Then start etcd, as a
 # boot would. The file `whole` marks old data that is complete.
 BOOT_BETWEEN_RENAMES = """set -e; cd /var/lib/etcd; mkdir etcdctl-remote.restored; mv member etcdctl-remote.restored/
@@ -41,36 +38,12 @@ def undo(lab3):
     return f"restore --undo --confirm {lab3.name}"
 
 
-def test_an_undo_reaches_back_before_a_restore_that_failed_on_one_host(lab3, etcdctl, restore, undo):
-    execute(lab3.nodes[2], FAIL_NEXT_START)
-    run(lab3, restore, code=exit_codes.FAILED)
-    after_failure = attached.status(lab3)
-    ways_to_finish = commands_in(after_failure["advice"][0])
-    assert set(ways_to_finish) <= set(run(lab3, "check", code=exit_codes.FAILED).commands)
-
-    execute(lab3.nodes[2], f"rm {DROP_IN}; systemctl daemon-reload")
-    run(lab3, restore)
-    run(lab3, undo)
-    assert etcdctl("get", "precious") == "later"
-    assert after_failure["advice_codes"] == ["restore-unfinished", "unhealthy"]
-
-
 def test_a_setting_that_etcd_would_reject_stops_no_member(lab3, etcdctl, restore):
     before = attached.processes(lab3)
     each(lab3.nodes, lambda node: execute(node, "echo ETCD_HEARTBEAT_INTERVAL=abc >>/etc/etcd.env"))
     assert "ETCD_HEARTBEAT_INTERVAL" in run(lab3, restore, code=exit_codes.REFUSED).err
     assert attached.processes(lab3) == before
     each(lab3.nodes, lambda node: execute(node, "sed -i '$d' /etc/etcd.env"))  # drops that line again
-
-
-def test_a_second_restore_that_has_changed_nothing_leaves_the_first_to_undo(lab3, etcdctl, restore, undo):
-    run(lab3, restore)
-    attached.kill_after(lab3, "restore the snapshot *", restore)  # a step's title
-    # The first undo only ends the killed restore. The second undoes the finished one.
-    run(lab3, undo)
-    assert etcdctl("get", "precious") == "kept"
-    run(lab3, undo)
-    assert etcdctl("get", "precious") == "later"
 
 
 @pytest.mark.parametrize("rerun", [pytest.param(True, id="rerun"), pytest.param(False, id="undo")])

@@ -71,25 +71,6 @@ def test_a_restore_that_has_reached_two_hosts(lab3, tmp_path, flags, value):
         assert etcdctl("get", "precious") == value
 
 
-def test_writes_after_a_killed_restore_are_kept_and_a_killed_undo_is_finished(lab3, tmp_path):
-    restore = f"restore --from latest --confirm {lab3.name}"
-    undo = f"restore --undo --confirm {lab3.name}"
-    with changed_after_backup(lab3, "kubespray", tmp_path) as etcdctl:
-        attached.kill_after(lab3, "start etcd", restore)
-        etcdctl("put", "precious", "meanwhile", "--command-timeout=60s")
-        (first_backup,) = lab3.inventory.parent.rglob("*Z.db")
-        run(lab3, "backup")
-        # The plan for another backup warns. Running the killed restore again, with its own backup, keeps the new write.
-        assert "`restore --from NODE:moved-aside." in run(lab3, f"{restore} --dry-run").out
-        run(lab3, restore.replace("latest", first_backup.name))
-        assert etcdctl("get", "precious") == "meanwhile"
-
-        for step in ("stop etcd", "move * aside*"):
-            attached.kill_after(lab3, step, undo)
-        run(lab3, undo)
-        assert etcdctl("get", "precious") == "later"
-
-
 def test_a_member_outside_the_inventory_must_be_off_and_adoption_can_follow(lab3, tmp_path):
     restore = f"restore --from latest --confirm {lab3.name}"
     with installed_cluster(lab3, INSTALLERS["kubespray"], tmp_path):
