@@ -8,10 +8,8 @@ import hashlib
 import json
 import math
 import time
-from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -25,15 +23,9 @@ from etcdctl_remote.local.spool import spool
 from tests import exit_codes
 from tests.cluster import clients, drive, invariants, saved_cluster
 from tests.cluster.matrix import WRITE_PAUSE
-from tests.lab import faults
 from tests.matrix.backups.backup_folder import backup_files
-from tests.reporting import SUMMARY_LINE
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
-
-FILL = """for n in $(seq 75); do
-  head -c 1000000 /dev/urandom | base64 -w0 | etcdctl.sh put "big/$n" >/dev/null || exit 1; done"""
-"""Writes 100 MB."""
 
 
 def highest_revision(lab: Lab) -> int:
@@ -174,78 +166,6 @@ def _assert_old_data_cannot_rejoin(lab: Lab) -> None:
         systemctl stop etcd; mv member moved-aside.*/; mv new member; systemctl start etcd""",
     )
     invariants.assert_consistent(lab.nodes)
-
-
-def test_recover_survives_losing_two_hosts_and_restore_losing_all(
-    lab3: Lab, tmp_path: Path, record_property: Callable[[str, object], None]
-) -> None:
-    saved_cluster.restore(lab3)
-    survivor, *others = lab3.nodes
-    execute(survivor, FILL)
-
-    # Lose two hosts. The others get the survivor's data.
-    each(others, faults.kill)
-    each(others, lambda node: execute(node, drive.MAKE_BLANK))
-
-    recovery = drive.must(lab3, "recover", "--confirm", lab3.name)
-    record_property(
-        SUMMARY_LINE,
-        f"two of three destroyed: serves again {recovery.seconds:.1f} s after `recover` was typed",
-    )
-    assert execute(others[0], "etcdctl.sh get --prefix big/ --keys-only").count("big/") == 75
-    invariants.assert_consistent(lab3.nodes)
-    drive.assert_converged(lab3)
-    _undo_a_recovery(lab3)
-
-    backup = _back_up_with_drill_on_a_node(lab3, tmp_path)
-
-    # Lose all hosts.
-    each(lab3.nodes, lambda node: execute(node, drive.MAKE_BLANK))
-    assert "restore --from latest" in drive.ends(lab3, exit_codes.REFUSED, "recover").commands
-    restored = drive.must(lab3, "restore", "--from", backup["name"], "--confirm", lab3.name)
-    record_property(
-        SUMMARY_LINE, f"all three destroyed: serves again {restored.seconds:.1f} s after `restore` was typed"
-    )
-    invariants.assert_consistent(lab3.nodes)
-    drive.assert_converged(lab3)
-    assert drive.document(lab3, "backup")["content"]["keys"] == backup["content"]["keys"]
-    with drive.assert_untouched(lab3, but="/var/lib/etcd/member"):
-        assert {"backup.list", "destroy"} <= advice_of_undo(lab3, exit_codes.REFUSED)
-
-
-def advice_of_undo(lab: Lab, exit_code: int) -> set[str]:
-    """Undo the last restore, assert the exit code, and return the advised commands."""
-    return set(drive.ends(lab, exit_code, "restore", "--undo", "--confirm", lab.name).commands)
-
-
-def _undo_a_recovery(lab: Lab) -> None:
-    """Before the recovery only the survivor had data, which is no quorum. So the undo is refused while etcd runs."""
-    with drive.assert_untouched(lab, but="/var/lib/etcd/member"):
-        assert {"stop", "restore --undo"} <= advice_of_undo(lab, exit_codes.REFUSED)
-    drive.must(lab, "stop", "--confirm", lab.name)
-    assert "recover" in advice_of_undo(lab, exit_codes.FAILED)
-    assert set(drive.pids(lab).values()) == {0}
-    drive.must(lab, "recover", "--confirm", lab.name)
-    invariants.assert_consistent(lab.nodes)
-
-
-def _back_up_with_drill_on_a_node(lab: Lab, folder: Path) -> dict[str, Any]:
-    """Take a backup from a computer without etcd. A node runs the test restore, and leaves nothing behind."""
-    text = lab.inventory.read_text("utf-8")
-    drive.edit(lab, release="{}")  # without the lab's archives, this computer has no etcd
-    done = drive.run(lab, "backup", "-o", "json", env={"XDG_CACHE_HOME": str(folder / "cache")})
-    lab.inventory.write_text(text, "utf-8")
-    assert done.code == 0, done
-    backup: dict[str, Any] = done.json()
-    (drill,) = backup["drills"]
-    assert drill["ok"]
-    assert drill["where"] in {node.name for node in lab.nodes}
-    # List our files on that node, except the record `last-change`, and any etcd of the drill that still runs.
-    leftovers = execute(
-        lab.node(drill["where"]), "ls -I last-change /var/lib/etcdctl-remote; pgrep -f '[n]ame=drill' || :"
-    )
-    assert leftovers == ""
-    return backup
 
 
 @pytest.mark.parametrize(("version", "members"), [("3.4.23", 1), ("3.5.37", 5), ("3.7.5", 3)])

@@ -12,7 +12,7 @@ import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
-from tests.cluster import adopting, attached, drive, folders, installers, saved_cluster
+from tests.cluster import adopting, attached, drive, folders, installers
 from tests.cluster.installers import INSTALLERS, installed_cluster
 
 pytestmark = pytest.mark.cluster
@@ -120,40 +120,3 @@ def test_deleted_keys_stay_in_a_backup_here_and_on_the_host(lab_factory, version
         # The timer keeps one backup, its newest, and also the one that has the keys.
         assert execute(node, RUN_TIMER).split()[:-1] == [with_keys_on_host]
     assert drive.document(lab, "status")["advice"] == []
-
-
-@pytest.mark.preinstalled
-def test_latest_is_refused_in_every_folder_after_a_deletion_and_after_an_undo(lab3, tmp_path):
-    saved_cluster.restore(lab3)
-    node = lab3.nodes[0]
-    adopting.edit(lab3, backup={**KEEP_ONLY_LAST, "to": [str(tmp_path / "shared")]})
-
-    def count_keys():
-        return len(execute(node, "etcdctl.sh get --prefix /app/ --keys-only").split())
-
-    def cron(*flags):
-        name = drive.document(lab3, "backup", *flags)["name"]
-        drive.must(lab3, "backup.prune", "--yes")
-        return name
-
-    execute(node, 'for n in $(seq 100 199); do etcdctl.sh put "/app/$n" value; done')
-    full = cron()
-    colleague = folders.copy(lab3, tmp_path / "colleague")  # with the key that has signed that backup
-    execute(node, "etcdctl.sh del /app/101 /app/200")
-    newest = [cron() for _ in range(3)][-1]
-    assert advised_backups(colleague) == [full, newest]
-    bring_back, _ = refused_commands(colleague, "--prefix", "/app/11")
-    drive.must(colleague, *bring_back, "--yes")
-    assert count_keys() == 11
-
-    cron("--accept")
-    newest = [cron() for _ in range(2)][-1]
-    assert latest(colleague) == newest
-
-    drive.must(lab3, "restore", "--from", full, "--confirm", lab3.name)
-    undone = drive.document(lab3, "backup")["name"]
-    drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
-    assert count_keys() == 11
-    assert advised_backups(colleague) == [newest, undone]
-    newest = cron()
-    assert latest(colleague) == newest

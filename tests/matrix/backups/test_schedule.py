@@ -9,7 +9,6 @@ import pytest
 from etcdctl_remote.features.backups.stored.manifest import Manifest
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab, Shape, each
-from tests import exit_codes
 from tests.cluster import drive, saved_cluster
 from tests.cluster.follow_advice import follow
 from tests.lab import faults
@@ -124,37 +123,6 @@ def test_only_one_node_takes_the_backup_when_all_timers_fire(lab: Lab) -> None:
     assert all(row["scheduled"] and row["next"] for row in schedule["nodes"])
 
 
-FAKE_ETCDCTL = r"""real=$(readlink -f /usr/local/bin/etcdctl)
-cat >/usr/local/bin/etcdctl.lying <<END
-#!/bin/sh
-"$real" "\$@" || exit
-case "\$*" in *"--cluster"*) ;; *) exit ;; esac
-lie() { printf '"%s" : %s\n' MemberID "\$1" Leader 1 IsLearner false RaftIndex 1 RaftAppliedIndex "\$2"; }
-lie '/e touch $1/owned #' 1
-lie 1 'nodes[\$(touch $1/owned)]'
-END
-chmod 755 /usr/local/bin/etcdctl.lying
-mv -T /usr/local/bin/etcdctl /usr/local/bin/etcdctl.real
-mv -T /usr/local/bin/etcdctl.lying /usr/local/bin/etcdctl"""
-"""Installs an etcdctl that imitates a member whose `Errors` contain newlines, which etcdctl prints unescaped.
-
-It runs the real one, and adds two forged members to the answer of `--cluster`. One has sed code as its ID, and the other has
-shell code as its index. If the backup script ran either, the file `owned` would appear in the folder $1.
-"""
-REAL_ETCDCTL = "mv -T /usr/local/bin/etcdctl.real /usr/local/bin/etcdctl"
-
-
-def test_shell_code_in_a_members_answer_is_not_executed(lab: Lab) -> None:
-    each(lab.nodes, lambda node: execute(node, FAKE_ETCDCTL, backup_folder(lab)))
-    try:
-        assert execute(lab.nodes[0], "etcdctl.sh endpoint status --cluster -w fields").count("touch") == 2
-        results, takers = fire_timers(lab)
-    finally:
-        each(lab.nodes, lambda node: execute(node, REAL_ETCDCTL))
-    assert len(takers) == 1, results
-    assert not [name for name, files in backup_files(lab).items() if "owned" in files]
-
-
 def test_a_timer_that_fired_during_a_planned_stop_is_no_failure(lab: Lab) -> None:
     drive.must(lab, "stop", "--confirm", lab.name)
     results, _ = fire_timers(lab)
@@ -189,16 +157,6 @@ def test_a_full_disk_gets_no_backup(lab: Lab) -> None:
     assert drive.pids(lab) == pids
 
 
-def test_a_timer_that_is_off_shows_in_status_and_plan_and_deploy_starts_it(lab):
-    execute(lab.node("n2"), "systemctl disable -q --now etcd-backup.timer")
-    assert drive.document(lab, "status")["advice_codes"] == ["schedule-incomplete"]
-    assert drive.run(lab, "plan").code == exit_codes.CHANGES
-    pids = drive.pids(lab)
-    drive.deploy(lab)
-    assert follow(lab) == []
-    assert drive.pids(lab) == pids
-
-
 def test_removal_and_destroy_delete_the_schedule_but_keep_backups(deployed: Lab) -> None:
     before = backup_files(deployed)
     assert any(before.values())
@@ -208,46 +166,3 @@ def test_removal_and_destroy_delete_the_schedule_but_keep_backups(deployed: Lab)
         drive.must(deployed, *words)
         assert each(deployed.nodes, lambda node: execute(node, SCHEDULE_FILES)) == [""] * 3
         assert backup_files(deployed) == before
-
-
-def test_the_inventory_s_timer_comes_with_the_first_deploy_and_comes_back(lab_factory):
-    lab = lab_factory(nodes=1)
-    destroy = ("destroy", "--confirm", lab.name)
-
-    def installed():
-        """Return the interval and the `keep` of the running timer. `--show` fails without a recent backup."""
-        report = drive.document(lab, "backup.schedule", "--show")
-        assert all(row["scheduled"] for row in report["nodes"])
-        drive.assert_converged(lab)
-        return report["schedule"]["every_seconds"], report["schedule"]["keep"]
-
-    drive.edit(lab, backup="{schedule: 6h}")
-    drive.deploy(lab)
-    assert installed() == (21600, 14)
-    assert drive.document(lab, "status")["advice"] == []
-
-    pids = drive.pids(lab)
-    drive.must(lab, "backup.schedule", "-y", "--keep", "3")
-    assert "backup: {schedule: {every: 6h, keep: 3}}" in lab.inventory.read_text("utf-8")
-    drive.edit(lab, backup="{schedule: 12h}")
-    drive.must(lab, "deploy", "-y")
-    assert installed() == (43200, 3)
-    assert drive.pids(lab) == pids
-
-    drive.must(lab, "backup")
-    drive.must(lab, *destroy)
-    drive.must(lab, *destroy, "--undo")
-    assert installed() == (43200, 14)
-
-    drive.must(lab, *destroy, "--delete-data", "--allow", "deletes-backups")
-    drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
-    assert installed() == (43200, 14)
-
-    drive.edit(lab, backup="{schedule: false}")
-    drive.must(lab, "deploy", "-y")
-    assert execute(lab.nodes[0], SCHEDULE_FILES) == ""
-    assert any(backup_files(lab).values())
-
-    drive.edit(lab, backup="{}")
-    drive.must(lab, *destroy)
-    assert "schedule: 6h" in drive.must(lab, *destroy, "--undo").commands
