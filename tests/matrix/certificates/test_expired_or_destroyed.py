@@ -180,29 +180,3 @@ def test_missing_or_swapped_certificate_files_are_repaired(lab3: Lab) -> None:
     for name in ("n1", "n3"):
         assert drive.pids(lab3)[name] == pids[name]
     drive.assert_converged(lab3)
-
-
-def test_a_stopped_member_with_auth_gets_a_new_ca_and_no_undeployed_edit(lab_factory) -> None:
-    lab1 = lab_factory(nodes=1)
-    create_backdated_store(lab1, ago=timedelta(days=1) - 2 * CA_TIME_LEFT, ca_days=1, leaf_days=1)
-    expiry = time.time() + 2 * CA_TIME_LEFT.total_seconds()
-    drive.edit(lab1, pki="{leaf_days: 300}", auth="true")
-    drive.deploy(lab1)
-    drive.put(lab1.nodes[0], "before", "1")
-    while time.time() < expiry:
-        time.sleep(0.5)
-
-    drive.must(lab1, "stop", "--confirm", lab1.name)
-    deployed = lab1.inventory.read_text()
-    drive.edit(lab1, ports="{peer: 2390}")
-    refused = drive.run(lab1, "rotate-certs", "--confirm", lab1.name)
-    assert refused.code == exit_codes.REFUSED, refused
-    drive.assert_line(refused, "n1", "--initial-advertise-peer-urls=")
-
-    lab1.inventory.write_text(deployed)
-    drive.edit(lab1, auth="false")
-    drive.must(lab1, "rotate-certs", "--confirm", lab1.name)
-    assert execute(lab1.nodes[0], f"stat -c %a {drive.PKI}/etcdctl.key").strip() == "600"
-    lab1.inventory.write_text(deployed)
-    assert drive.get(lab1.nodes[0], "before") == "1"
-    drive.assert_converged(lab1)

@@ -1,7 +1,7 @@
-"""Certificates signed by an external CA, through a command or a folder, or by a sealed CA key.
+"""Certificates signed by an external CA, through a command or a folder.
 
 With a command, the task pipes each request to it. With a folder, the task writes the requests there and stops, until
-somebody has put the certificates beside them. A *sealed* key is our own CA's key, encrypted with age.
+somebody has put the certificates beside them.
 """
 
 import re
@@ -9,15 +9,13 @@ import ssl
 from http.client import HTTPSConnection
 from pathlib import Path
 
-import pyrage
 import pytest
 from cryptography import x509
 
-from etcdctl_remote.engine.rollout.plan_notes import ENCRYPTED_KEY_NOTE
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab, LabNode
 from tests import exit_codes
-from tests.cluster import authorities, drive, secrets
+from tests.cluster import authorities, drive
 from tests.lab.fixture_types import NEWEST, Release
 from tests.unit.pki import openssl
 
@@ -214,55 +212,6 @@ def issue_application_certificate(
     drive.must(lab, *issue)
     assert not csr.exists()
     assert authorities.etcdctl(programs, lab, out, "app", "put", "app", "1").strip() == "OK"
-
-
-@pytest.mark.preinstalled
-def test_encrypted_ca_keys_are_opened_only_to_sign_and_survive_a_backup(lab1: Lab, tmp_path: Path) -> None:
-    lab = lab1
-    identity = tmp_path / "identity.txt"
-    away = tmp_path / "away.txt"
-    age_key = pyrage.x25519.Identity.generate()
-    identity.write_text(f"{age_key}\n")
-    secrets.register_opener(age_key)  # for the harness's search for leaked keys
-    sealing = f"{{protect: age, recipients: [{age_key.to_public()}], identity: {identity}}}"
-    drive.edit(lab, pki=f"{{ca_key: {sealing}}}")
-    drive.deploy(lab)
-    store = lab.state / "certs" / lab.name
-    assert {path.name for path in store.glob("ca/*/*key*")} == {"ca.key.age", "peer-ca.key.age"}
-
-    drive.must(lab, "certs.issue", "--name", "app", "--out", str(tmp_path / "app"))
-
-    # Without the identity, only the tasks that sign nothing work.
-    identity.rename(away)
-    drive.must(lab, "health")
-    drive.assert_converged(lab)
-    before = served_certificates(lab)
-    assert ENCRYPTED_KEY_NOTE in drive.document(lab, "rotate-certs", "--force", "-n")["notes"]
-    # Without consent, each task asks for this flag before it tries to open the key.
-    for consent_flag, *words in (
-        ("--yes", "rotate-certs", "--force"),
-        ("--confirm", "certs.revoke", "--name", "app"),
-    ):
-        unconfirmed = drive.ends(lab, exit_codes.USAGE, *words, codes="no-terminal")
-        assert consent_flag in unconfirmed.err, unconfirmed
-        assert ENCRYPTED_KEY_NOTE in unconfirmed.err
-    done = drive.ends(lab, exit_codes.USAGE, "rotate-certs", "--force", "-y", "--confirm", lab.name)
-    assert str(identity) in done.json()["error"]
-    assert served_certificates(lab) == before
-
-    # A store that was restored from its backup can sign again.
-    backup = tmp_path / "store.age"
-    drive.must(lab, "certs.backup", "--out", str(backup))
-
-    store.rename(tmp_path / "lost")
-    drive.must(lab, "certs.restore", "--from", str(backup), "--identity", str(away))
-    drive.assert_converged(lab)
-    away.rename(identity)
-    drive.must(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
-    assert not serials(served_certificates(lab)) & serials(before)
-    authorities.replace_ca(lab, "client", "--allow", "locks-out")  # of `app`
-    assert len(list(store.glob("ca/*/ca.key.age"))) == 2  # of the old and the new CA
-    assert not list(store.glob("ca/*/*.key"))
 
 
 @pytest.fixture

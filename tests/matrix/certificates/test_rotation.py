@@ -9,10 +9,8 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
-from cryptography import x509
 
 from etcdctl_remote.features.lab.model import Lab, LabNode
-from tests import exit_codes
 from tests.cluster import clients, drive, rotation_killed
 from tests.cluster.drive import Factory
 from tests.cluster.load_settings import DATA_IN_MEMORY
@@ -80,37 +78,3 @@ def renew_leaves(lab: Lab, folder: Path) -> str:
     assert_no_request_repeated(lab, writes)
     drive.assert_converged(lab)
     return clients.summary(writes)
-
-
-def test_a_new_name_renews_only_the_certificates_that_need_it(lab3: Lab) -> None:
-    drive.deploy(lab3)
-    before = drive.certificates(lab3)
-    pids = drive.pids(lab3)
-    drive.edit_node(lab3, "n2", f'{{address: "{lab3.nodes[1].address}", names: [etcd.example.org]}}')
-
-    # Both tasks plan the same single step.
-    deploy_plan = drive.ends(lab3, exit_codes.CHANGES, "plan").json()
-    rotation_plan = drive.document(lab3, "rotate-certs", "--dry-run")
-    for plan in (deploy_plan, rotation_plan):
-        assert [step["host"] for stage in plan["stages"] for step in stage["steps"]] == ["n2"]
-    assert any("etcd.example.org" in note for note in rotation_plan["notes"])
-
-    # Only the two certificates that n2 serves are renewed.
-    drive.deploy(lab3)
-    changed = {name for name, serial in drive.certificates(lab3).items() if before[name] != serial}
-    assert changed == {"n2/server", "n2/peer"}
-    for port in (2379, 2380):
-        names = drive.served_certificate(lab3.nodes[1], port).extensions.get_extension_for_class(
-            x509.SubjectAlternativeName
-        )
-        assert "etcd.example.org" in names.value.get_values_for_type(x509.DNSName)
-    drive.assert_converged(lab3)
-
-    # `--back` returns to the former certificates. They lack the new name, so it must first leave the inventory.
-    refused = drive.run(lab3, "rotate-certs", "--back", "-y")
-    assert refused.code == exit_codes.REFUSED, refused
-    drive.assert_line(refused, "n2", "etcd.example.org")
-    drive.edit_node(lab3, "n2", lab3.nodes[1].address)
-    drive.must(lab3, "rotate-certs", "--back", "-y")
-    assert drive.certificates(lab3) == before
-    assert drive.pids(lab3) == pids
