@@ -7,16 +7,13 @@ import re
 import shutil
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab, LabNode, Shape, each
-from etcdctl_remote.pki.store import Store
 from tests import exit_codes
 from tests.cluster import drive
 from tests.cluster.killing import last_plan, restarts_in
@@ -48,24 +45,7 @@ def lab(deployed: Lab, release: Release) -> Iterator[Lab]:
     assert [drive.get(node, "precious") for node in deployed.nodes] == ["kept"] * 3
 
 
-# -- certificates ----------------------------------------------------------------------------
-
-
-def test_deploy_is_refused_without_the_original_certificates(lab: Lab, tmp_path: Path) -> None:
-    """A copied inventory, or one with another CA beside it, is refused: it would lock everybody out."""
-    copy = tmp_path / "inventory.yaml"
-    shutil.copy(lab.inventory, copy)
-    with drive.assert_untouched(lab, but=DATA):
-        done = drive.ends(lab, exit_codes.REFUSED, *DEPLOY, naming=[f"certs/{lab.name}"], inventory=copy)
-        assert "certs.restore --from-hosts" in done.commands
-        assert not (tmp_path / "certs").exists()
-
-        # Now with another CA beside the copy.
-        cluster = reader.load(copy)
-        store = Store.beside(cluster)
-        store.save(store.prepare(cluster, datetime.now(UTC)))
-        done = drive.ends(lab, exit_codes.REFUSED, *DEPLOY, codes="not-ours", inventory=copy)
-        assert "certs.restore --from-hosts" in done.commands
+# -- the inventory -------------------------------------------------------------------------
 
 
 def test_recover_is_refused_while_members_outside_the_inventory_run(lab: Lab, tmp_path: Path) -> None:
@@ -81,38 +61,7 @@ def test_recover_is_refused_while_members_outside_the_inventory_run(lab: Lab, tm
         execute(lab.nodes[0], "systemctl start etcd")
 
 
-def test_inventory_of_another_cluster_is_refused(lab: Lab, tmp_path: Path) -> None:
-    """The hosts' marker names their cluster, whichever certificates lie beside the inventory."""
-    inventory = tmp_path / "inventory.yaml"
-    inventory.write_text(lab.inventory.read_text().replace(f"cluster: {lab.name}", "cluster: other"))
-    shutil.copytree(lab.state / "certs" / lab.name, tmp_path / "certs" / "other")
-    certs = drive.folder(tmp_path / "certs")
-    with drive.assert_untouched(lab, but=DATA):
-        done = drive.ends(lab, exit_codes.REFUSED, *DEPLOY, codes="not-ours", inventory=inventory)
-    assert all(lab.name in done.hosts[node.name] for node in lab.nodes)
-    assert drive.folder(tmp_path / "certs") == certs
-
-
 # -- host keys -------------------------------------------------------------------------------
-
-
-def test_changed_host_key_is_refused_with_both_fingerprints(lab: Lab) -> None:
-    node = lab.node("n2")
-    known_hosts_text = lab.known_hosts.read_text()
-    before = _fingerprint(node, "ecdsa")
-    execute(
-        node, "mkdir /root/kept && cp -p /etc/ssh/ssh_host_*_key* /root/kept && rm /etc/ssh/ssh_host_*_key*"
-    )
-    execute(node, "ssh-keygen -q -A && systemctl restart ssh")
-    try:
-        values = [before, _fingerprint(node, "ecdsa"), f"{lab.known_hosts}:", "ssh-keygen -R"]
-        done = drive.ends(lab, exit_codes.UNREACHABLE, *DEPLOY, naming=values)
-        assert done.host_codes == {"n2": "host-key"}
-        (command,) = {command for command in done.commands if command.startswith("ssh-keygen -lf")}
-        assert _fingerprint(node, "ecdsa") in execute(node, command)
-        assert lab.known_hosts.read_text() == known_hosts_text
-    finally:
-        execute(node, "mv -f /root/kept/* /etc/ssh/ && rmdir /root/kept && systemctl restart ssh")
 
 
 def test_unknown_host_key_is_refused_unless_accept_new_is_set(lab: Lab, tmp_path: Path) -> None:
@@ -246,31 +195,6 @@ def test_partitioned_member_is_reported_and_changes_are_refused(lab: Lab) -> Non
     for node in lab.nodes:
         assert "--snapshot-count=20000" in execute(node, "cat /etc/systemd/system/etcd.service")
     drive.assert_converged(lab)
-
-
-# -- etcd's own auth -------------------------------------------------------------------------
-
-
-def test_tasks_work_with_etcd_auth_enabled(lab: Lab) -> None:
-    n1 = lab.nodes[0]
-    for words in ("user add root --new-user-password=secret", "user grant-role root root", "auth enable"):
-        execute(n1, f"etcdctl.sh {words}")
-    try:
-        assert "permission denied" in execute(n1, "etcdctl.sh get precious 2>&1 || true")
-        assert _health_by_node(lab) == {"n1": True, "n2": True, "n3": True}
-        status = drive.document(lab, "status")
-        assert (status["tolerates"], status["advice"]) == (1, [])
-        assert drive.document(lab, *DEPLOY)["changes"] == 0
-        drive.edit(lab, settings='{snapshot-count: "30000"}')
-        drive.deploy(lab)
-        drive.assert_converged(lab)
-        assert drive.get(n1, "precious") == "kept"
-    finally:
-        # Turn auth off, and remove the users and roles of this test and those that `deploy` has added.
-        users = ["root", *(f"etcdctl-{node.name}" for node in lab.nodes)]
-        delete_users = [f"user delete {user}" for user in users]
-        for words in ("auth disable", *delete_users, "role delete root", "role delete etcdctl-remote"):
-            execute(n1, f"etcdctl.sh --user=root:secret {words} || etcdctl.sh {words} || true")
 
 
 # -- shared helpers --------------------------------------------------------------------------

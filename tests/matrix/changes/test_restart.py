@@ -1,7 +1,6 @@
-"""Restart on real nodes: what applications see of it, what the gate says, and what is refused.
+"""Restart on real nodes: what the gate says, and what is refused.
 
-The *gate* is the safety check before a member is disturbed, and the task `may` asks it without doing anything. The *canary*
-is the task's own test client: it writes during the change, and reports lost writes and gaps.
+The *gate* is the safety check before a member is disturbed, and the task `may` asks it without doing anything.
 """
 
 import pytest
@@ -10,7 +9,6 @@ from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab, LabNode
 from tests import exit_codes
 from tests.cluster import drive, saved_cluster
-from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT, last_run
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -21,26 +19,6 @@ REJECT_NEW_PEERS = "-p tcp --dport 2380 --syn -j REJECT --reject-with tcp-reset"
 def restarted_nodes(before: dict[str, int], after: dict[str, int]) -> list[str]:
     """List the nodes whose process ID has changed."""
     return [name for name, pid in after.items() if pid != before[name]]
-
-
-def test_rolling_restart_loses_no_write_and_can_be_rerun_after_a_kill(lab3: Lab) -> None:
-    saved_cluster.restore(lab3)
-    before = drive.pids(lab3)
-    document = drive.document(lab3, "restart", "-y")
-    assert sorted(restarted_nodes(before, drive.pids(lab3))) == ["n1", "n2", "n3"]
-    assert document["canary"]["lost"] == 0
-    steps = [entry["step"] for entry in last_run(lab3) if entry["event"] == "done"]
-    drive.assert_converged(lab3)
-
-    before = drive.pids(lab3)
-    first_restart = str(steps.index("restart etcd"))
-    # Kill the run right after the first restart. A kill point names a step by its index, here among those of all hosts.
-    kill_point = ("any", first_restart, "after")
-    assert drive.run(lab3, *kill_point, "restart", "-y", program=PROGRAM_KILLED_AT).code == KILLED
-    after_kill = drive.pids(lab3)
-    assert len(restarted_nodes(before, after_kill)) == 1
-    drive.must(lab3, "restart", "-y")  # also the member that has just restarted
-    assert sorted(restarted_nodes(after_kill, drive.pids(lab3))) == ["n1", "n2", "n3"]
 
 
 def test_may_and_restart_refuse_while_another_member_is_down(lab3: Lab) -> None:

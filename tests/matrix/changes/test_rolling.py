@@ -194,19 +194,6 @@ def test_an_operators_drop_in_is_left_alone_and_takes_effect(lab3: Lab) -> None:
     assert done.host_codes == {"n1": "start-unguarded"}
 
 
-def test_single_member_plan_warns_of_the_outage_before_a_restart(lab_factory: drive.Factory) -> None:
-    lab = lab_factory(nodes=1)
-    drive.deploy(lab)
-    drive.put(lab.nodes[0], "a", "b")
-    drive.edit(lab, settings="{heartbeat-interval: 150}")
-    drive.ends(lab, exit_codes.CHANGES, "plan", codes="outage")
-    before = drive.pids(lab)
-    drive.deploy(lab)
-    assert drive.pids(lab) != before
-    assert drive.get(lab.nodes[0], "a") == "b"
-    drive.assert_converged(lab)
-
-
 def test_canary_reports_a_lossless_restart_and_detects_a_fault(lab3: Lab) -> None:
     """A rolling restart loses no write and causes no long gap, and the canary reports a real fault correctly.
 

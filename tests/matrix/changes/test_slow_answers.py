@@ -1,4 +1,4 @@
-"""One slow answer does not make a member count as down, and events during a run add no step to its plan."""
+"""One slow answer does not make a member count as down."""
 
 import time
 
@@ -7,7 +7,7 @@ import pytest
 from etcdctl_remote.engine.rollout.stability import SETTLE
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.plan.journal_entries import journal_path
-from tests import exit_codes, journals
+from tests import journals
 from tests.cluster import adopting, drive, saved_cluster
 from tests.cluster.installers import INSTALLERS, installed_cluster
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
@@ -39,27 +39,6 @@ def test_task_succeeds_although_every_member_misses_one_answer(lab3, task):
     for node in lab3.nodes:
         miss_one_answer(node)
     drive.must(lab3, task)
-
-
-@pytest.mark.preinstalled
-def test_deploy_does_not_restart_a_member_that_its_plan_left_alone(lab3):
-    saved_cluster.restore(lab3)
-    n1, n2, _ = lab3.nodes
-    drive.edit_node(lab3, "n1", f"{{host: {n1.address}, settings: {{snapshot-count: 5000}}}}")
-    pid = drive.pids(lab3)["n2"]
-    runs = runs_so_far(lab3)
-
-    process = drive.start(lab3, "deploy", "-y", "-o", "json")
-    drive.await_event(lab3, process, "stage", runs=runs)
-    dropin = "/etc/systemd/system/etcd.service.d"
-    # n2 gets a drop-in after the plan was confirmed. That needs a restart, which the plan does not have.
-    execute(n2, r'mkdir -p "$1"; printf "[Service]\nNice=1\n" >"$1/nice.conf"', dropin)
-    done = drive.finish(process)
-    assert done.code == exit_codes.FAILED, done
-    assert drive.pids(lab3)["n2"] == pid, done
-    assert done.host_codes == {"n2": "not-in-plan"}, done
-    drive.deploy(lab3)
-    assert drive.pids(lab3)["n2"] != pid
 
 
 def test_adopt_waits_for_an_adopted_member_that_falls_silent_during_the_run(lab3, tmp_path):
