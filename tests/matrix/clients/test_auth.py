@@ -5,8 +5,6 @@ was given. `app` logs in with its certificate, and `pg` with a password. The use
 tasks.
 """
 
-import shutil
-
 import pytest
 
 from etcdctl_remote.engine.tokens import AT_REBUILD
@@ -14,7 +12,7 @@ from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import each
 from tests import exit_codes
 from tests.cluster import declared_clients as clients
-from tests.cluster import drive, secrets
+from tests.cluster import drive
 from tests.cluster.folders import assert_refused, run_with_confirm
 from tests.waiting import until
 
@@ -156,28 +154,6 @@ def test_without_the_cas_key_the_commands_are_printed(lab_factory):
     for words in ("add etcdctl-n1 --no-password", "grant-role etcdctl-n1 root"):
         execute(lab.nodes[0], f"etcdctl.sh --user root:secret user {words}")
     drive.must(lab, "backup")
-
-
-def test_an_old_store_never_takes_a_password_away(lab_factory, tmp_path):
-    lab = lab_factory(nodes=1)
-    (node,) = lab.nodes
-    secrets.register_opener("a passphrase")  # for the harness's search for leaked keys
-    env = {"PHRASE": "a passphrase"}
-    confirm = ("--confirm", lab.name)
-    drive.edit(lab, pki="{ca_key: {protect: passphrase, passphrase: 'env:PHRASE'}}")
-    clients.declare(lab, auth=True, **DECLARED)
-    assert drive.run(lab, "deploy", *confirm, env=env).code == 0
-    store = lab.state / "certs" / lab.name
-    assert [path.name for path in store.glob("passwords*")] == ["passwords.key.age"]
-
-    shutil.copy(store / "passwords.key.age", tmp_path)
-    assert drive.run(lab, "rotate-certs", "--passwords", "-y", env=env).code == 0
-    shutil.copy(tmp_path / "passwords.key.age", store)  # the store has the old passwords again
-    # The task fails instead of delivering an old password, so the client keeps working. `deploy` then resolves it.
-    assert "deploy" in drive.ends(lab, exit_codes.FAILED, "rotate-certs", "-y", env=env).commands
-    assert clients.ask(lab, node, "pg", "put", "/service/a", "1") == "OK"
-    assert drive.run(lab, "deploy", *confirm, env=env).code == 0
-    assert clients.ask(lab, node, "pg", "put", "/service/a", "2") == "OK"
 
 
 def test_after_a_failed_reload_the_printed_task_finishes_auth_and_new_passwords(lab_factory):

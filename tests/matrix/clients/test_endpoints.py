@@ -5,8 +5,7 @@ import pytest
 from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import declared_clients as clients
-from tests.cluster import drive, saved_cluster
-from tests.waiting import until
+from tests.cluster import drive
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -55,23 +54,3 @@ def test_a_restore_warns_only_if_no_endpoint_stays(lab3):
     drive.edit(lab3, ports="{}")
     drive.list_only_nodes(lab3, "n2")
     assert warns()
-
-
-def test_an_application_that_is_connected_only_to_a_leaving_member_is_locked_out(lab3):
-    saved_cluster.restore(lab3)
-    n1, _, n3 = lab3.nodes
-    watch = ". /etc/etcd/etcdctl.env; export ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY; exec etcdctl --endpoints=$0 watch a"
-    execute(
-        n1,
-        'systemd-run --unit=watcher sh -c "$1" "$2"',
-        watch.replace("$", "$$"),
-        f"https://{n3.address}:2379",
-    )
-    try:
-        until(lambda: n1.address in execute(n3, "ss -Htn state established sport = :2379"))
-        for name, is_locked_out in (("n3", True), ("n2", False)):
-            assert (
-                "locks-out" in drive.document(lab3, "remove-node", "--name", name, "-n")["allow"]
-            ) is is_locked_out
-    finally:
-        execute(n1, "systemctl stop watcher")

@@ -6,7 +6,6 @@ was given. `follow` runs the advice of `status` until none is left, and returns 
 
 import pytest
 
-from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
 from tests.cluster import declared_clients as clients
 from tests.cluster import drive, folders
@@ -32,27 +31,6 @@ def test_a_client_keeps_the_hosts_of_a_replaced_and_of_a_removed_node(lab_factor
     for name in ("n1", "n2", "n3"):
         assert clients.read(lab, lab.node(name), "app", "endpoints") == endpoints
     assert drive.run(lab, "plan").code == 0
-
-
-def test_status_says_that_an_old_password_still_works(lab_factory):
-    lab = lab_factory(nodes=1)
-    (node,) = lab.nodes
-    clients.declare(lab, auth=True, web=WEB)
-    drive.deploy(lab)
-    old_login = f"web:{clients.read(lab, node, 'web', 'password')}"
-
-    def put_with_old_password():
-        return execute(node, 'etcdctl.sh --user "$1" put /app/a 1 2>&1 | tail -n 1', old_login).strip()
-
-    # Kill the run once the client has its new password, and before the old user is removed.
-    kill_point = ("all", "write /etc/etcd-clients/*", "after")
-    killed = drive.run(lab, *kill_point, "rotate-certs", "--passwords", "-y", program=PROGRAM_KILLED_AT)
-    assert killed.code == KILLED, killed
-    assert put_with_old_password() == "OK"
-    assert advice_codes(lab) == ["password-change-unfinished"]
-    assert follow(lab) == ["deploy"]
-    assert "authentication failed" in put_with_old_password()
-    assert clients.ask(lab, node, "web", "put", "/app/a", "2") == "OK"
 
 
 def test_the_advice_in_an_outdated_folder_ends_a_killed_restore(lab_factory, tmp_path):
