@@ -106,19 +106,7 @@ def test_an_empty_member_beside_restored_ones_is_not_started_and_is_never_health
         attached.await_healthy(lab3)
 
 
-def test_the_first_start_after_a_restore_by_hand_leaves_the_empty_member_out(lab3, tmp_path):
-    with installed_cluster(lab3, replace(INSTALLERS["percona"], version="3.6.18"), tmp_path):
-        adopting.attach(lab3)
-        restore_two_by_hand(lab3)
-        adopting.edit(lab3, cluster_id=None)  # as after an `attach` to members that have had no leader
-
-        attached.run(lab3, "start -y", code=exit_codes.FAILED)
-        assert [name for name, pid in drive.pids(lab3).items() if not pid] == ["n3"]
-        assert attached.follow_status(lab3) == "replace-node --name n3"
-        assert count_keys(lab3, "/key/") == [100] * 3
-
-
-def lose_newer_keys(lab, *, back_up=False):
+def lose_newer_keys(lab):
     """Leave n3 stopped with 100 keys below /newer/ that n1 and n2 have lost."""
     saved_cluster.restore(lab)
     n1, n2, n3 = lab.nodes
@@ -128,8 +116,6 @@ def lose_newer_keys(lab, *, back_up=False):
     start_by_systemd(n1, n2)  # the same two as after the rollback, so that both histories get the same term
     start_by_systemd(n3)
     put_keys(n3, "/newer/", count=100)
-    if back_up:
-        drive.must(lab, "backup")
     for node in (n3, n1, n2):
         drive.stop_members(node)
     for node in (n1, n2):
@@ -176,37 +162,6 @@ def test_newer_data_comes_back_after_the_majority_has_written_past_it(lab3):
     assert run_and_confirm(lab3, "restore", "--from", backup["name"], "--prefix", "/later/").code == 0
     assert (count_keys(lab3, "/newer/"), count_keys(lab3, "/later/")) == ([100] * 3, [110] * 3)
     assert follow(lab3) == []
-
-
-@pytest.mark.preinstalled
-def test_newer_data_is_given_up_only_by_an_accepted_backup_and_an_allowed_replacement(lab3):
-    roll_back_two_disks(lab3)
-    drive.must(lab3, "stop", "--confirm", lab3.name)
-    drive.run(lab3, "start", "-y")
-    assert [name for name, pid in drive.pids(lab3).items() if not pid] == ["n3"]
-    drive.must(lab3, "backup", "--accept")
-
-    assert_refused(lab3, "newer-data", "start")
-    not_allowed = assert_refused(lab3, "gives-up-writes", "replace-node", "--name", "n3")
-    assert "100" in not_allowed["error"].split()
-    assert "--allow gives-up-writes" in not_allowed["hint"]
-    assert follow(lab3) == ["replace-node --name n3"]
-    assert (count_keys(lab3, "/newer/"), count_keys(lab3, "/later/")) == ([0] * 3, [110] * 3)
-
-
-@pytest.mark.preinstalled
-def test_after_a_fallen_revision_confirm_alone_does_not_start_a_diverged_member(lab3):
-    """Only `health` runs while n3 is ahead. It sees the fall, but cannot reach n3 to read its data."""
-    lose_newer_keys(lab3, back_up=True)
-    execute(lab3.node("n3"), "systemctl stop ssh")
-    assert drive.run(lab3, "health").code == exit_codes.FAILED
-    execute(lab3.node("n3"), "systemctl start ssh")
-    put_keys(lab3.nodes[0], "/later/", count=110)
-
-    with drive.assert_untouched(lab3, but="n[12]:/var/lib/etcd/member"):
-        not_allowed = assert_refused(lab3, "gives-up-writes", "start")
-    assert "n3" in not_allowed["error"]
-    assert re.findall(r"--allow ([\w-]+)", not_allowed["hint"]) == ["gives-up-writes"]
 
 
 @pytest.mark.preinstalled

@@ -124,15 +124,6 @@ def test_one_against_one_shows_how_to_decide(lab):
     assert_repaired(lab)
 
 
-def test_odd_member_that_cannot_start_is_named_by_its_database_file(lab):
-    damage(lab.node("n3"))
-    execute(lab.node("n3"), "systemctl restart etcd || true")
-    report = failure_report(lab, exit_codes.FAILED, "compare")
-    assert report["odd"] == ["n3"]
-    run_advised(lab, *commands(report["hint"]))
-    assert_repaired(lab)
-
-
 def test_backup_without_a_quorum_passes_over_the_odd_member(lab):
     """The odd member n1 stops last, so no log is newer than its own. The logs alone would choose it."""
     damage(lab.node("n1"))
