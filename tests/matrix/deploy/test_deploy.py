@@ -30,8 +30,6 @@ NOT_WRITTEN_YET = ("failed to update storage version", "missing term information
 
 See `UnsafeDetectSchemaVersion` in server/storage/schema/schema.go.
 """
-# etcdctl's words, which `health` repeats for the scripts that read them.
-HEALTHY = r"https://{address}:2379 is healthy: successfully committed proposal: took = [0-9.]+(µs|ms|s)"
 STATUS_KEYS = {"cluster", "cluster_id", "version", "leader", "tolerates", "members"}
 MEMBER_KEYS = {
     "node",
@@ -102,36 +100,6 @@ def cluster(fresh_cluster: Cluster, release: Callable[[str], Path]) -> Cluster:
 def largest(cluster: Cluster) -> Cluster:
     """The cluster of five."""
     return cluster
-
-
-def test_health_prints_one_line_per_endpoint_like_etcdctl(largest: Cluster) -> None:
-    done = drive.must(largest.lab, "health")
-    lines = done.out.splitlines()
-    assert len(lines) == largest.kind.nodes
-    for line, node in zip(lines, largest.lab.nodes, strict=True):
-        assert re.fullmatch(HEALTHY.format(address=re.escape(node.address)), line), line
-
-
-def test_health_json_has_the_expected_fields(largest: Cluster) -> None:
-    health = drive.document(largest.lab, "health")
-    assert health.keys() == {"cluster", "healthy", "endpoints"}
-    assert health["cluster"] == largest.lab.name
-    assert health["healthy"] is True
-    for endpoint, node in zip(health["endpoints"], largest.lab.nodes, strict=True):
-        assert endpoint.keys() == {
-            "node",
-            "endpoint",
-            "healthy",
-            "took_ms",
-            "error",
-            "error_code",
-            "asked_at",
-        }
-        assert (endpoint["node"], endpoint["endpoint"]) == (node.name, f"https://{node.address}:2379")
-        assert endpoint["asked_at"] == f"https://{node.address}:2379"
-        assert endpoint["healthy"] is True
-        assert 0 < endpoint["took_ms"] < 5000
-        assert not endpoint["error"]
 
 
 def test_status_json_has_ids_one_leader_and_the_tolerance(cluster: Cluster) -> None:

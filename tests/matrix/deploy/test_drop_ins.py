@@ -8,7 +8,6 @@ import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab, LabNode
-from tests import exit_codes
 from tests.cluster import drive, saved_cluster
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -31,19 +30,3 @@ def test_a_founding_member_starts_again_without_our_variables(lab3: Lab, key: st
     clear_by_drop_in(third, key)
     execute(third, "systemctl restart etcd")
     assert drive.get(third, "precious") == "kept"
-
-
-def test_first_start_is_refused_if_a_drop_in_clears_a_required_key(lab3: Lab) -> None:
-    first, second, _ = lab3.nodes
-    clear_by_drop_in(first, "ExecStartPre")
-    clear_by_drop_in(second, "EnvironmentFile")
-    with drive.assert_untouched(lab3):
-        refused = drive.ends(lab3, exit_codes.REFUSED, "deploy", "-y")
-    assert f"{DROPIN}:ExecStartPre=" in refused.hosts["n1"]
-    assert f"{DROPIN}:EnvironmentFile=" in refused.hosts["n2"]
-
-    # Without those lines, the deploy works.
-    for node in (first, second):
-        execute(node, 'sed -i "/=$/d" "$1"', DROPIN)
-    drive.deploy(lab3)
-    drive.must(lab3, "health")

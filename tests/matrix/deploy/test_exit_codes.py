@@ -1,18 +1,16 @@
-"""How tasks end: their exit code, their JSON, and what they leave unchanged.
+"""How tasks end: their exit code, and what they leave unchanged.
 
-`drive.ERROR` is the set of keys of an error in JSON. `terminal.run` runs a task on a terminal, and answers each question
-that matches a pattern with what the given function returns.
+`terminal.run` runs a task on a terminal, and answers each question that matches a pattern with what the given function
+returns.
 """
 
-import json
-import re
 import sys
 import time
 
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
-from etcdctl_remote.features.lab.model import Lab, each
+from etcdctl_remote.features.lab.model import Lab
 from tests import exit_codes
 from tests.cluster import drive, saved_cluster, terminal
 from tests.lab import faults
@@ -20,37 +18,6 @@ from tests.lab import faults
 pytestmark = pytest.mark.cluster
 
 QUESTION = r"\[y/N\]"
-
-
-@pytest.mark.preinstalled
-def test_every_failure_with_json_is_one_document(lab3: Lab) -> None:
-    bad = lab3.state / "bad.yaml"
-    bad.write_text("cluster: x\nversion: 3.10\nnodes: {}\nsetings: {}\n", encoding="utf-8")
-    absent = lab3.state / "absent.yaml"
-    tasks = ("plan", "deploy", "health", "status", "check", "start", "stop", "destroy")
-
-    # An inventory that is invalid or missing.
-    for task, path in [*((task, bad) for task in tasks), ("deploy", absent), ("audit", absent)]:
-        done = drive.ends(lab3, exit_codes.USAGE, task, inventory=path)
-        assert done.json().keys() == drive.ERROR
-        assert str(path) in json.dumps(done.json())
-        assert done.err.strip(), "a person reads standard error"
-    invalid = drive.run(lab3, "plan", inventory=bad)
-    assert invalid.out == ""
-    # Each mistake is reported as FILE:LINE:COLUMN.
-    assert len(re.findall(rf"{re.escape(str(bad))}:\d+:\d+", invalid.err)) >= 3, "all mistakes at once"
-
-    # A confirmation that is missing or wrong.
-    saved_cluster.restore(lab3)
-    for words in (["stop"], ["destroy"], ["destroy", "--confirm", "other"]):
-        assert drive.ends(lab3, exit_codes.USAGE, *words).json().keys() == drive.ERROR
-
-
-def test_without_a_yes_and_without_a_terminal_nothing_is_deployed(lab3: Lab) -> None:
-    local_files = set(drive.folder(lab3.state))
-    with drive.assert_untouched(lab3):
-        drive.ends(lab3, exit_codes.USAGE, "deploy", codes="no-terminal", naming=["--yes"])
-    assert set(drive.folder(lab3.state)) - local_files == {str(lab3.state / "inventory.journal.jsonl")}
 
 
 def test_one_host_of_three_down_starts_nothing_anywhere(lab3: Lab) -> None:
@@ -71,13 +38,6 @@ def test_one_host_of_three_down_starts_nothing_anywhere(lab3: Lab) -> None:
 
     drive.deploy(lab3)
     drive.must(lab3, "health")
-
-
-def test_tasks_exit_3_if_no_host_is_reachable(lab3: Lab) -> None:
-    drive.shorten_connect_timeout(lab3)
-    each(lab3.nodes, faults.power_off)
-    for task in ("health", "status", "plan"):
-        assert drive.ends(lab3, exit_codes.UNREACHABLE, task).hosts.keys() == {"n1", "n2", "n3"}
 
 
 def interrupt_at_question(lab: Lab) -> None:

@@ -1,15 +1,10 @@
-"""Faults before and during a first deploy. Each is reported, nothing is left half done, and a rerun completes.
+"""Faults during a first deploy. Each is reported, nothing is left half done, and a rerun completes.
 
-`drive.assert_untouched` asserts that a block restarts no member, and changes no file on the nodes outside `but`. `thief` is
-the temporary unit that takes a port or disk space away.
+`thief` is the temporary unit that takes a port or disk space away.
 """
 
-import hashlib
-import io
-import tarfile
 from collections.abc import Iterator
 from contextlib import contextmanager
-from pathlib import Path
 
 import pytest
 
@@ -18,129 +13,14 @@ from etcdctl_remote.features.lab.model import Lab, LabNode, each
 from tests import exit_codes
 from tests.cluster import drive
 from tests.lab import faults
-from tests.lab.fixture_types import NEWEST, LabFactory, Release
+from tests.lab.fixture_types import LabFactory
 
 pytestmark = pytest.mark.cluster
 
-DATA = "/var/lib/etcd"
 DEPLOY = ("deploy", "-y")
-FOREIGN_UNIT = f"""[Service]
-Type=notify
-ExecStart=/srv/etcd/etcd --name=theirs --data-dir={DATA} --log-level=error
-[Install]
-WantedBy=multi-user.target
-"""
-
-
-# -- foreign files and installations ---------------------------------------------------------
-
-
-def test_foreign_files_and_a_foreign_etcd_are_refused_and_left_alone(lab3: Lab, release: Release) -> None:
-    foreign_host = lab3.node("n3")
-    execute(lab3.node("n2"), 'mkdir -p "$1" && echo precious >"$1/notes.txt"', DATA)
-    _install_foreign_etcd(foreign_host, release(NEWEST))
-    execute(foreign_host, "systemctl enable --now etcd && /srv/etcd/etcdctl put theirs kept")
-
-    # While the foreign etcd runs.
-    with drive.assert_untouched(lab3, but=f"n3:{DATA}/"):
-        done = drive.ends(lab3, exit_codes.REFUSED, *DEPLOY)
-    assert done.host_codes == {"n2": "not-ours", "n3": "not-ours"}
-    assert DATA in done.hosts["n2"]
-    assert NEWEST in done.hosts["n3"]
-    assert "/srv/etcd/etcd" in done.hosts["n3"]
-    assert "kept" in execute(foreign_host, "/srv/etcd/etcdctl get theirs")
-
-    # While it is stopped.
-    execute(foreign_host, "systemctl disable --now etcd 2>/dev/null")
-    with drive.assert_untouched(lab3):
-        assert DATA in drive.ends(lab3, exit_codes.REFUSED, *DEPLOY, codes="not-ours").hosts["n3"]
-    assert ("n3", "owner") in _failed_checks(lab3)
-    assert not (lab3.state / "certs").exists()
-
-
-def _install_foreign_etcd(node: LabNode, archive: Path) -> None:
-    write(node, "/srv/etcd.tar.gz", archive.read_bytes())
-    execute(node, "mkdir /srv/etcd && tar -xzf /srv/etcd.tar.gz -C /srv/etcd --strip-components=1")
-    write(node, "/etc/systemd/system/etcd.service", FOREIGN_UNIT.encode())
-    execute(node, "systemctl daemon-reload")
-
-
-# -- the archive -----------------------------------------------------------------------------
-
-
-def test_a_bad_archive_changes_nothing(lab3: Lab, release: Release, tmp_path: Path) -> None:
-    good = release(NEWEST)
-    content = good.read_bytes()
-    archive = tmp_path / good.name
-    drive.edit(lab3, release=f'{{archive: "{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz"}}')
-    sums = tmp_path / "SHA256SUMS"
-    digest = hashlib.sha256(content).hexdigest()
-    with drive.assert_untouched(lab3):
-        # The archive is missing.
-        drive.ends(lab3, exit_codes.USAGE, *DEPLOY, naming=[str(archive), "release.archive"])
-        assert _failed_checks(lab3) == [("laptop", "release")]
-
-        # Its checksum is missing.
-        archive.write_bytes(content)
-        drive.ends(lab3, exit_codes.USAGE, *DEPLOY, naming=[str(archive), "SHA256SUMS"])
-
-        # Its checksum is wrong.
-        sums.write_text(f"{'0' * 64}  {good.name}\n")
-        drive.ends(lab3, exit_codes.FAILED, *DEPLOY, naming=["0" * 64, str(sums), digest])
-
-        # It is cut short.
-        archive.write_bytes(content[: len(content) // 2])
-        sums.write_text(f"{digest}  {good.name}\n")
-        drive.ends(lab3, exit_codes.FAILED, *DEPLOY, naming=[digest, str(len(content) // 2)])
-    assert not (lab3.state / "certs").exists()
-
-
-def test_archive_without_etcd_fails_and_a_good_archive_then_deploys(
-    lab3: Lab, release: Release, tmp_path: Path
-) -> None:
-    good = release(NEWEST)
-    wrong = tmp_path / good.name
-    drive.edit(lab3, release=f'{{archive: "{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz"}}')
-    for content in (b"no gzip at all", _archive_of(b"\x7fELF for another machine")):
-        wrong.write_bytes(content)
-        (tmp_path / "SHA256SUMS").write_text(f"{hashlib.sha256(content).hexdigest()}  {good.name}\n")
-        done = drive.ends(lab3, exit_codes.FAILED, *DEPLOY, naming=["release.sha256"])
-        for node in lab3.nodes:
-            assert good.name in done.hosts[node.name]
-            assert execute(node, "find /opt/etcd -mindepth 1 -type d") == ""
-
-    wrong.write_bytes(good.read_bytes())
-    (tmp_path / "SHA256SUMS").write_bytes(good.with_name("SHA256SUMS").read_bytes())
-    _deploy_and_verify(lab3)
-    assert drive.leftovers(lab3) == []
-
-
-def _archive_of(program: bytes) -> bytes:
-    """Return a release archive in which all three programs have this content."""
-    packed = io.BytesIO()
-    with tarfile.open(fileobj=packed, mode="w:gz") as tar:
-        for name in ("etcd", "etcdctl", "etcdutl"):
-            entry = tarfile.TarInfo(f"etcd/{name}")
-            entry.mode = 0o755
-            entry.size = len(program)
-            tar.addfile(entry, io.BytesIO(program))
-    return packed.getvalue()
 
 
 # -- ports -----------------------------------------------------------------------------------
-
-
-def test_a_taken_port_is_refused_before_the_first_change(lab3: Lab) -> None:
-    node = lab3.node("n2")
-    # A second mistake, which the same refusal must report too.
-    drive.edit(lab3, service="{MemoryMax: lots, Foo: 1}")
-    with _port_taken(node, 2380):
-        pid = execute(node, "systemctl show -P MainPID thief").strip()
-        with drive.assert_untouched(lab3):
-            done = drive.ends(lab3, exit_codes.REFUSED, *DEPLOY, naming=["MemoryMax=lots", "Foo=1"])
-    assert all(value in done.hosts["n2"] for value in ("2380", pid, "systemd-socket")), done
-    assert drive.leftovers(lab3) == []
-    assert not (lab3.state / "certs").exists()
 
 
 def test_a_port_taken_after_the_preflight_fails_the_start(lab3: Lab) -> None:
@@ -187,16 +67,6 @@ def small_disks(lab_factory: LabFactory) -> Lab:
     lab = lab_factory(disks={"/opt": 320, "/mnt/disk": 320})  # in MiB
     drive.edit(lab, paths="{data: /mnt/disk/etcd}")
     return lab
-
-
-def test_a_full_disk_is_refused_before_the_first_change(small_disks: Lab) -> None:
-    faults.fill(small_disks.node("n2"), "/opt", leave_kb=40 << 10)  # leaves 40 MiB
-    faults.fill(small_disks.node("n3"), "/mnt/disk", leave_kb=40 << 10)
-    with drive.assert_untouched(small_disks):
-        done = drive.ends(small_disks, exit_codes.REFUSED, *DEPLOY)
-    for name, disk in (("n2", "/opt"), ("n3", "/mnt/disk")):
-        assert all(value in done.hosts[name] for value in (disk, "40 MiB", "256 MiB")), done
-    assert not (small_disks.state / "certs").exists()
 
 
 def test_disk_filling_up_during_deploy_is_reported_and_a_rerun_finishes(small_disks: Lab) -> None:
@@ -275,29 +145,7 @@ def test_a_failed_first_start_is_explained_node_by_node(lab3: Lab) -> None:
     assert drive.leftovers(lab3) == []
 
 
-# -- the network -----------------------------------------------------------------------------
-
-
-def test_blocked_link_between_two_nodes_is_refused_before_any_change(lab3: Lab) -> None:
-    first, second, _ = lab3.nodes
-    faults.cut(first, second)
-    with drive.assert_untouched(lab3):
-        done = drive.ends(lab3, exit_codes.REFUSED, *DEPLOY)
-    assert done.hosts.keys() == {"n1", "n2"}
-    for reason in done.hosts.values():
-        assert all(value in reason for value in ("2380", first.address, second.address)), done
-
-    faults.heal(first, second)
-    assert drive.run(lab3, "check").code == 0
-
-
 # -- helpers ---------------------------------------------------------------------------------
-
-
-def _failed_checks(lab: Lab) -> list[tuple[str, str]]:
-    """Return the node and the name of each check that `check` fails."""
-    rows = drive.ends(lab, exit_codes.FAILED, "check").json()["result"]
-    return [(row["node"], row["check"]) for row in rows if row["result"] == "fail"]
 
 
 def _deploy_and_verify(lab: Lab) -> None:

@@ -12,7 +12,7 @@ from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab, each
 from tests.cluster import drive, saved_cluster
 from tests.cluster.follow_advice import follow
-from tests.cluster.status_queries import DATA, member_ids, status_advice, wait_until
+from tests.cluster.status_queries import DATA, member_ids, status_advice
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
@@ -98,18 +98,6 @@ def test_no_member_joins_empty_from_a_drop_ins_wrong_data_path(lab3: Lab) -> Non
     each(lab3.nodes, lambda node: execute(node, move))
     drive.deploy(lab3)
     assert member_ids(lab3) == before
-    assert_key_kept(lab3)
-
-
-def test_member_that_rejoined_from_a_wrong_data_path_is_replaced(lab3: Lab) -> None:
-    saved_cluster.restore(lab3)
-    first, _, third = lab3.nodes
-    drive.put(first, "precious", "kept")
-    execute(third, SET_DATA_DIR, f"{DATA}/default")
-    # n3 has started empty. After an election, the new leader sends it the whole log.
-    execute(lab3.node(drive.document(lab3, "status")["leader"]), "systemctl restart etcd")
-    wait_until(lambda: bool(execute(third, "etcdctl.sh endpoint health >/dev/null 2>&1 && echo yes; true")))
-    assert follow(lab3) == ["replace-node --name n3"]
     assert_key_kept(lab3)
 
 

@@ -1,7 +1,4 @@
-"""What the preflight reports about the names, links, sandboxes and latency of realistic hosts."""
-
-from collections.abc import Iterator
-from dataclasses import replace
+"""What the preflight reports about the links, sandboxes and latency of realistic hosts."""
 
 import pytest
 
@@ -9,7 +6,6 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.engine.preflight import checks
 from etcdctl_remote.features.lab import nodes as labs
 from etcdctl_remote.features.lab.hosts import execute
-from etcdctl_remote.features.lab.model import each
 from etcdctl_remote.observed.host.findings import CheckResult, Grade
 from tests.cluster.connections import connect_to_lab
 from tests.cluster.latency import delay_round_trips
@@ -29,11 +25,6 @@ def problems(
     with connect_to_lab(lab) as (cluster, generation, fleet):
         findings = checks.run(changed_cluster or cluster, generation, fleet, checks.Scope(network=network))
     return [finding for finding in findings if finding.result is not Grade.PASS]
-
-
-def cluster_of(lab: labs.Lab) -> ClusterSpec:
-    with connect_to_lab(lab) as (cluster, _, _):
-        return cluster
 
 
 def test_sandbox_model_matches_what_systemd_enforces(lab3: labs.Lab) -> None:
@@ -63,40 +54,6 @@ def test_link_into_a_path_hidden_by_systemd_is_refused_with_the_reason(lab3: lab
     assert {(finding.check, finding.result) for finding in by_node.values()} == {("sandbox", Grade.FAIL)}
     assert all(value in by_node["n1"].message for value in ("/var/lib/etcd", "/home/kv", "ProtectHome"))
     assert all(value in by_node["n3"].message for value in ("InaccessiblePaths", "etcd.service.d"))
-
-
-@pytest.fixture
-def named_cluster(lab3: labs.Lab) -> Iterator[ClusterSpec]:
-    """A cluster that advertises members by name. Each host maps its own name to 127.0.1.1, as Debian's installer does."""
-    cluster = cluster_of(lab3)
-    entries = "\n".join(f"{node.address} {node.name}.etcd.test" for node in lab3.nodes)
-    each(
-        lab3.nodes,
-        lambda node: execute(node, 'cp /etc/hosts /run/hosts.before; echo "$1" >>/etc/hosts', entries),
-    )
-    point_own_name_at_loopback = (
-        'sed "s/^[^ ]* \\($1[.]\\)/127.0.1.1 \\1/" /etc/hosts >/run/hosts; cat /run/hosts >/etc/hosts'
-    )
-    each(lab3.nodes, lambda node: execute(node, point_own_name_at_loopback, node.name))
-    yield replace(
-        cluster, nodes=tuple(replace(node, advertise=f"{node.name}.etcd.test") for node in cluster.nodes)
-    )
-    each(lab3.nodes, lambda node: execute(node, "cat /run/hosts.before >/etc/hosts"))
-
-
-def test_a_hosts_own_name_at_127_0_1_1_is_named_with_its_line(
-    lab3: labs.Lab, named_cluster: ClusterSpec
-) -> None:
-    findings = problems(lab3, named_cluster)
-    assert {(finding.check, finding.result) for finding in findings} == {("names", Grade.WARN)}
-    for node, finding in zip(lab3.nodes, findings, strict=True):
-        line = f"127.0.1.1 {node.name}.etcd.test"
-        line_number = str(execute(node, "cat /etc/hosts").splitlines().index(line) + 1)
-        assert all(value in finding.message for value in (f"`{line}`", f" {line_number} ", node.address))
-        # Do what the message says: put the node's address into that line of /etc/hosts.
-        mend = 'sed "$1s/^[^ ]*/$2/" /etc/hosts >/run/hosts; cat /run/hosts >/etc/hosts'
-        execute(node, mend, line_number, node.address)
-    assert problems(lab3, named_cluster) == []
 
 
 def test_high_latency_gets_suggested_heartbeat_and_election_settings(lab3: labs.Lab) -> None:

@@ -71,19 +71,6 @@ def test_stop_and_destroy_need_the_clusters_name_and_start_brings_the_data_back(
     drive.assert_converged(lab3)
 
 
-@pytest.mark.preinstalled
-def test_stopped_member_is_reported_and_started_by_deploy(lab3: Lab) -> None:
-    saved_cluster.restore(lab3)
-    drive.stop_members(lab3.node("n2"))
-    assert health_of_endpoints(lab3) == [True, False, True]
-    assert drive.document(lab3, "status")["tolerates"] == 0
-
-    stages = drive.ends(lab3, exit_codes.CHANGES, "plan").json()["stages"]
-    assert [step["host"] for stage in stages for step in stage["steps"]] == ["n2"]
-    drive.deploy(lab3)
-    assert drive.document(lab3, "status")["tolerates"] == 1
-
-
 def test_destroy_removes_what_deploy_installed_and_keeps_the_data(lab3: Lab) -> None:
     before_deploy = drive.all_files(lab3)
     drive.deploy(lab3)

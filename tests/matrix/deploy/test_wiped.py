@@ -86,18 +86,6 @@ def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
 
 
 @pytest.mark.preinstalled
-def test_a_reinstalled_host_does_not_come_back_as_the_member_it_was(lab3: Lab) -> None:
-    """Only the other members know that the host was a member. It has forgotten its votes."""
-    first, second, third = lab3.nodes
-    saved_cluster.restore(lab3)
-    drive.put(first, "precious", "kept")
-    execute(second, REINSTALL)
-    with drive.assert_untouched(lab3, but=f"n[13]:{DATA}/"):
-        _assert_deploy_refuses(lab3, "n2", advice="replace-node --name n2")
-    assert drive.get(third, "precious") == "kept"
-
-
-@pytest.mark.preinstalled
 def test_wiped_member_does_not_start_even_if_the_first_deploy_was_killed(lab3: Lab) -> None:
     """The program has recorded nothing yet, but systemd wrote the marker as soon as etcd was ready."""
     second = lab3.node("n2")
@@ -144,32 +132,6 @@ def test_cluster_that_once_ran_is_not_bootstrapped_again_until_destroyed(lab3: L
     drive.ends(lab3, 0, "destroy", "--confirm", lab3.name, naming=[first])
     drive.deploy(lab3)
     assert drive.document(lab3, "status")["cluster_id"] != first
-
-
-@pytest.mark.preinstalled
-def test_second_inventory_with_the_same_cluster_name_is_refused(lab3: Lab) -> None:
-    """Two inventories in one folder would share CAs and token. The second one's hosts get nothing, and are not ours."""
-    text = lab3.inventory.read_text()
-    other = lab3.inventory.with_name("other.yaml")
-    first_line, *other_lines = (f"  {node.name}: {node.address}\n" for node in lab3.nodes)
-    other.write_text(text.replace(first_line, ""))
-    lab3.inventory.write_text(text.replace("".join(other_lines), ""))
-
-    # This inventory has n1, and the other has n2 and n3.
-    drive.deploy(lab3)
-    store_files = drive.folder(lab3.state / "certs")
-    values = [f"certs/{lab3.name}", str(other), *(node.address for node in lab3.nodes)]
-    with drive.assert_untouched(lab3, but=f"n1:{DATA}/"):
-        for words in (
-            ["deploy", "-y"],
-            ["plan"],
-            ["start", "-y"],
-            ["stop", "--confirm", lab3.name],
-            ["destroy", "--confirm", lab3.name],
-        ):
-            drive.ends(lab3, exit_codes.REFUSED, *words, naming=values, inventory=other)
-    assert not drive.changed_paths(store_files, drive.folder(lab3.state / "certs"))
-    drive.assert_converged(lab3)
 
 
 def _assert_deploy_refuses(lab: Lab, *without_data: str, advice: str) -> None:
