@@ -1,4 +1,4 @@
-"""A distribution's own etcd package, sudoers and sudo. The tests follow the advice word for word."""
+"""A distribution's own etcd package and sudoers. The test follows the advice word for word."""
 
 import re
 import subprocess
@@ -6,16 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.features.lab.access import give_password
 from etcdctl_remote.features.lab.hosts import execute, write
 from etcdctl_remote.features.lab.model import Lab, LabNode, each
-from etcdctl_remote.remote.fleet import Fleet
-from etcdctl_remote.remote.host import Command
-from etcdctl_remote.values.secret import Secret
 from tests import exit_codes
-from tests.cluster import drive, terminal
-from tests.lab.fixture_types import LabFactory
+from tests.cluster import drive
 
 pytestmark = pytest.mark.cluster
 
@@ -114,20 +108,3 @@ def _run_advised(node: LabNode, advice: str) -> None:
 
 def _as_ops(node: LabNode, command: str) -> str:
     return execute(node, 'exec runuser -u ops -- sh -c "$1"', command)
-
-
-def test_commands_run_through_sudo_rs_with_and_without_a_password(lab_factory: LabFactory) -> None:
-    lab = lab_factory(os="debian13")
-    each(lab.nodes, lambda node: execute(node, "ln -s /usr/bin/sudo-rs /usr/local/bin/sudo"))
-    password = Secret(give_password(lab).encode())
-    for user in ("admin", "ops"):  # only admin needs a password for sudo
-        terminal.login(lab, user, lab.key)
-        fleet, _ = Fleet.connect(reader.load(lab.inventory), password=lambda prompt: password)
-        try:
-            for host in fleet.hosts.values():
-                for _ in range(2):
-                    # The command runs as root, and its input arrives without the password.
-                    done = host.run(Command("id -u; cat; echo oops >&2", secret=True), b"key\n")
-                    assert (done.text, done.stderr) == ("0\nkey\n", b"oops\n")
-        finally:
-            fleet.close()

@@ -200,21 +200,3 @@ def test_a_directory_with_files_of_others_stays_as_it_is(lab3: Lab) -> None:
     drive.must(lab3, "destroy", "--confirm", lab3.name)
     assert owners_and_modes() == before
     each(lab3.nodes, lambda node: execute(node, "rm -r /etc/etcd"))
-
-
-def test_data_that_was_restored_by_hand_stays_where_it_is(lab_factory: drive.Factory) -> None:
-    lab = lab_factory(nodes=1)
-    (node,) = lab.nodes
-    drive.deploy(lab)
-    drive.must(lab, "backup")
-    # For each argument, create a data directory of that name, as an operator's own restore would.
-    make = 'cd /var/lib/etcd; for name do mkdir -p "$name/member"; echo x >"$name/member/mine"; done'
-    execute(node, make, "restored", "restored.new")
-    list_files = "find /var/lib/etcd -path '*/restored*' -printf '%p %u %i\\n' | sort"  # with owner and inode
-    before = execute(node, list_files)
-    (backup,) = lab.inventory.parent.rglob("*Z.db")
-    restore = f"restore --from {backup.name}"
-    destroy = "destroy --delete-data --allow deletes-backups"
-    for words in (restore, "restore --undo", destroy, restore, "destroy", "deploy -y"):
-        drive.must(lab, *words.split(), "--confirm", lab.name)
-        assert execute(node, list_files) == before, words

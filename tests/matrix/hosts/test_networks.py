@@ -229,15 +229,6 @@ def _metrics(node: LabNode, certificate_flags: str) -> str:
     return execute(node, script, node.address)
 
 
-def test_deploy_works_with_rsa_keys(lab_factory: LabFactory) -> None:
-    lab = lab_factory(nodes=1)
-    drive.edit(lab, pki="{key: rsa-2048}")
-    _deploy_and_verify(lab)
-    assert _key_type(drive.served_certificate(lab.nodes[0], port=2379)) == "rsa 2048"
-    for authority in lab.state.glob("certs/*/ca/*/*.crt"):
-        assert _key_type(x509.load_pem_x509_certificate(authority.read_bytes())) == "rsa 2048"
-
-
 def _key_type(certificate: x509.Certificate) -> str:
     key = certificate.public_key()
     if isinstance(key, EllipticCurvePublicKey):

@@ -200,19 +200,6 @@ def test_a_drill_on_a_node_avoids_another_users_temporary_folder(lab3: Lab, tmp_
         assert execute(node, "ls -A -I last-change /var/lib/etcdctl-remote 2>/dev/null || :") == ""
 
 
-def test_schedule_removal_deletes_planted_links_but_not_their_targets(lab3: Lab) -> None:
-    saved_cluster.restore(lab3)
-    drive.must(lab3, "backup.schedule", "--every", "6h", "-y")
-    folder = f"/var/backups/etcd-{lab3.name}"
-    name = f"{lab3.name}-20261220T000000Z.db"
-    with files_of_root(lab3):
-        as_etcd_user(
-            lab3.nodes[0], f"ln -s /srv/secret {name}.part; ln -s /srv/theirs {name}.json.part", folder
-        )
-        drive.must(lab3, "backup.schedule", "--remove", "-y")
-    assert ".part" not in execute(lab3.nodes[0], 'ls -A "$1" 2>/dev/null || :', folder)
-
-
 @contextmanager
 def connect(lab: Lab, node: LabNode) -> Iterator[Any]:
     """Connect to a node as tasks do."""

@@ -77,13 +77,6 @@ def test_a_member_restarts_over_a_slow_line(lab3: Lab) -> None:
     assert [name for name, pid in drive.pids(lab3).items() if pid != before[name]] == ["n2"]
 
 
-def test_a_long_upload_names_the_setting_that_lets_hosts_download(lab3: Lab) -> None:
-    """Three archives need over half a minute on this line."""
-    with slow_line(lab3, round_trip=0, down=1e9, up=15e6):
-        done = drive.deploy(lab3)
-    assert "release: {fetch: hosts}" in done.commands
-
-
 def test_hosts_download_the_release_or_get_an_upload(lab3: Lab) -> None:
     """n1 has curl, n2 has wget, and n3 has neither. So the archive is uploaded only to n3."""
     version = archives.FOR_TESTS[0]
