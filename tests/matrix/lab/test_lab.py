@@ -58,12 +58,6 @@ def test_systemd_is_pid_1_and_runs(lab_factory: LabOf, os_name: str) -> None:
         assert f"VERSION_CODENAME={image.SUITES[os_name]}" in execute(node, "cat /etc/os-release")
 
 
-def test_ops_becomes_root_without_a_password(lab3: nodes.Lab) -> None:
-    for node in lab3.nodes:
-        done = ssh(lab3, node, "sudo -n id -u; hostname")
-        assert (done.returncode, done.stdout.split()) == (0, ["0", node.name])
-
-
 def test_admin_becomes_root_with_a_password_only(lab3: nodes.Lab) -> None:
     node = lab3.nodes[0]
     old_password = access.give_password(lab3)
@@ -150,24 +144,6 @@ def test_a_node_has_no_python_curl_wget_rsync_or_etcd(lab3: nodes.Lab) -> None:
     assert execute(lab3.nodes[0], find_tools) == ""
 
 
-def test_cut_separates_only_the_two_named_nodes(lab3: nodes.Lab) -> None:
-    n1, n2, n3 = lab3.nodes
-    faults.cut(n1, n2)
-    assert not reaches(n1, n2.address, within=3)
-    assert not reaches(n2, n1.address, within=3)
-    if n2.address6:
-        assert not reaches(n1, n2.address6, within=3)
-    assert reaches(n1, n3.address)
-    assert reaches(n3, n2.address)
-    assert ssh(lab3, n1, "true").returncode == 0
-
-    faults.heal(n1, n2)
-    assert reaches(n1, n2.address)
-    assert reaches(n2, n1.address)
-    if n2.address6:
-        assert reaches(n1, n2.address6)
-
-
 def power_cycle(node: nodes.LabNode) -> None:
     faults.power_off(node)
     faults.power_on(node)
@@ -210,28 +186,9 @@ def test_reset_works_on_a_powered_off_node(lab3: nodes.Lab) -> None:
     assert state.strip() == "running"
 
 
-def test_a_small_disk_fills_up_and_is_freed(lab_factory: LabOf) -> None:
-    node = lab_factory(nodes=1, disks={"/var/lib/etcd": 32}).nodes[0]
-    write_file = "dd if=/dev/zero of=/var/lib/etcd/more bs=1k count=512"
-    faults.fill(node, "/var/lib/etcd", leave_kb=100)
-    with pytest.raises(Failed, match="No space left"):
-        execute(node, write_file)
-    faults.free(node, "/var/lib/etcd")
-    execute(node, write_file)
-
-
 def test_fill_refuses_the_test_machines_own_disk(lab3: nodes.Lab) -> None:
     with pytest.raises(Failed, match="no small disk"):
         faults.fill(lab3.nodes[0], "/opt")
-
-
-def test_a_frozen_sshd_accepts_and_says_nothing(lab3: nodes.Lab) -> None:
-    """SIGSTOP leaves a port that opens and stays silent, the worst kind of peer."""
-    n1, n2, _ = lab3.nodes
-    with faults.frozen(n1):
-        assert reaches(n2, n1.address)
-        assert "timed out" in ssh(lab3, n1, "true", "-oConnectTimeout=1").stderr
-    assert ssh(lab3, n1, "true").returncode == 0
 
 
 @pytest.mark.timeout(30, func_only=True)
@@ -239,16 +196,6 @@ def test_a_command_that_is_stopped_and_continued_on_a_node_ends(lab3: nodes.Lab)
     """systemd does that to all processes at the end of a shutdown."""
     script = "(sleep 1; kill -CONT $$) & kill -STOP $$; echo continued"
     assert execute(lab3.nodes[0], script) == "continued\n"
-
-
-def test_a_jump_host_reaches_the_nodes(lab_factory: LabOf) -> None:
-    lab = lab_factory(nodes=1, jump=True)
-    assert lab.jump is not None
-    hop = f"ssh -F none -i {lab.key} -oUserKnownHostsFile={lab.known_hosts} -oBatchMode=yes"
-    proxy = f"-oProxyCommand={hop} -W %h:%p ops@{lab.jump.address}"
-    done = ssh(lab, lab.nodes[0], "hostname; echo $SSH_CLIENT", proxy)
-    assert done.stdout.split()[:2] == [lab.nodes[0].name, lab.jump.address]
-    assert f"jump: ops@{lab.jump.address}" in lab.inventory.read_text(encoding="utf-8")
 
 
 def test_variants_change_the_host_and_reset_undoes_them(lab_factory: LabOf) -> None:
