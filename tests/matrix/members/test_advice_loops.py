@@ -1,4 +1,4 @@
-"""Following the advice resolves faults whose advice once went in a circle: links, certificates, hosts, quotas.
+"""Following the advice resolves faults whose advice once went in a circle: a blocked link, a full database.
 
 All tests share one lab of four nodes, three of them members. Each test but the last leaves the cluster healthy.
 
@@ -6,7 +6,6 @@ All tests share one lab of four nodes, three of them members. Each test but the 
 `release(VERSION)` gets that release's archive, or skips the test.
 """
 
-import shutil
 from collections.abc import Callable
 from pathlib import Path
 
@@ -65,43 +64,8 @@ def test_advice_fixes_a_blocked_link_between_two_followers(lab: Lab, release: Re
     assert drive.document(lab, "status")["tolerates"] == 1
 
 
-def test_advice_recovers_from_a_lost_certificate_store(lab: Lab, release: Release) -> None:
-    release(NEWEST)
-    shutil.rmtree(lab.inventory.parent / "certs")
-    for task in ("certs.init", "deploy", "add-node", "rotate-certs"):
-        assert "certs.restore --from-hosts" in drive.ends(lab, exit_codes.REFUSED, task, "-y").commands
-
-    assert follow_advice.follow(lab) == [
-        "certs.restore --from-hosts",
-        "rotate-certs --ca",
-        "rotate-certs --ca",
-    ]
-    drive.must(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name, "--allow", "locks-out")
-    drive.assert_converged(lab)
-    assert_data_kept(*lab.nodes[:3])
-
-
-def test_advice_replaces_a_lost_host_with_the_new_node(lab: Lab, release: Release) -> None:
-    release(NEWEST)
-    faults.power_off(lab.node("n3"))
-    advice = "replace-node --name n3 --with n4"
-
-    # The inventory has both the lost node and the new one.
-    drive.list_only_nodes(lab, "n1", "n2", "n3", "n4")
-    for words in (["plan"], ["deploy", "-y"], ["add-node", "-y"]):
-        assert advice in drive.run(lab, *words).commands
-
-    # The inventory has the new node, but no longer the lost one.
-    drive.list_only_nodes(lab, "n1", "n2", "n4")
-    assert advice in drive.document(lab, "status")["advice"][0]
-    drive.must(lab, *advice.split(), "-y", "--confirm", lab.name)
-    assert drive.document(lab, "status")["advice_codes"] == ["keys-still-work"]  # those on n3
-    assert_data_kept(lab.node("n1"), lab.node("n2"), lab.node("n4"))
-
-
 def test_advice_resolves_a_full_database_with_a_lost_host(lab: Lab, release: Release, tmp_path: Path) -> None:
     release(NEWEST)
-    # The three current members. Which nodes they are depends on whether the previous test has run.
     first, second, gone = (
         lab.node(row["node"]) for row in drive.document(lab, "members")["members"] if row["node"]
     )

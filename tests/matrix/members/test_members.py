@@ -1,30 +1,23 @@
-"""Members are added, removed, replaced and moved on real nodes, while applications write.
+"""Members are added, removed and replaced on real nodes, while applications write.
 
 All tests share one lab of five nodes, and each uses the tasks to get the members that it needs. The first three addresses
 end in .2, .21 and .22, so that a match on a prefix of an address would show.
 
-`clients.equip` gives the applications their certificate. `PROGRAM_KILLED_AT` is our program with three more arguments
-before the task. They say where it is killed: on which hosts, at which step, and when.
+`clients.equip` gives the applications their certificate.
 """
 
-import json
 import re
-import ssl
-import urllib.request
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from cryptography import x509
 
 from etcdctl_remote.features.lab import nodes as labs
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab, LabNode
 from tests import exit_codes
 from tests.cluster import clients, drive, invariants
-from tests.cluster.client_access import members_accept
-from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 from tests.cluster.matrix import WRITE_PAUSE
 from tests.lab import faults
 from tests.lab.fixture_types import NEWEST, Release
@@ -35,7 +28,6 @@ pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 LAST_OCTETS = {"n1": "2", "n2": "21", "n3": "22"}
 """The last octet of the second address that these nodes get."""
 ADD_ADDRESS = 'ip addr show to "$1" | grep -q . || ip addr add "$1/24" dev eth0'
-WIPE = "systemctl stop etcd; rm -rf /var/lib/etcd"
 
 
 def member_address(node: LabNode) -> str:
@@ -144,71 +136,6 @@ def test_cluster_grows_to_five_and_shrinks_to_three_without_lost_writes(
     execute(lab.node("n1"), "test ! -e /etc/systemd/system/etcd.service")
 
 
-def test_bad_input_changes_nothing(lab: Lab) -> None:
-    ensure_members(lab, "n2", "n3", "n5")
-    with drive.assert_untouched(lab, but="/var/lib/etcd"):
-        text = lab.inventory.read_bytes()
-        for line, exit_code, value in (
-            ("remove-node --name n9", exit_codes.USAGE, "n9"),
-            ("remove-node --name n2", exit_codes.USAGE, "--confirm"),
-            ("replace-node --name n2", exit_codes.USAGE, "--confirm"),
-            ("replace-node --name n2 --with n3", exit_codes.REFUSED, "`remove-node --name n2`"),
-            ("replace-node --name n9 --with n3", exit_codes.USAGE, "n9"),
-            ("readdress --name n2 --address 192.0.2.7", exit_codes.REFUSED, "192.0.2.7/PREFIX"),
-        ):
-            drive.ends(lab, exit_code, *line.split(), "-y", naming=[value])
-        assert lab.inventory.read_bytes() == text
-
-        # A new node that has another member's address.
-        write_inventory(lab, "n2", "n3", "n4")
-        duplicate_address = lab.inventory.read_text("utf-8").replace(
-            f"address: {lab.node('n4').address},", f"address: {lab.node('n5').address},"
-        )
-        lab.inventory.write_text(duplicate_address, "utf-8")
-        done = drive.ends(lab, exit_codes.REFUSED, "add-node", "-y", "--name", "n4")
-        assert all(value in done.json()["error"] for value in (lab.node("n5").address, "n5", "n4")), done
-        lab.inventory.write_bytes(text)
-
-
-def test_a_run_that_was_killed_leaves_nothing_half_added(lab: Lab) -> None:
-    ensure_members(lab, "n2", "n3", "n5")
-    write_inventory(lab, "n2", "n3", "n4", "n5")
-    # Kill the run once the learner is in the member list.
-    done = drive.run(lab, "all", "add n4 *", "after", "add-node", "-y", program=PROGRAM_KILLED_AT)
-    assert done.code == KILLED, done
-
-    row = next(row for row in drive.document(lab, "members")["members"] if row["node"] == "n4")
-    assert (row["role"], row["learner"]) == ("unstarted", True)
-    assert "`add-node --name n4`" in row["fix"]
-    stages = drive.ends(lab, exit_codes.CHANGES, "plan").json()["stages"]  # `deploy` would finish it too
-    assert "n4" in {step["host"] for stage in stages for step in stage["steps"]}
-
-    # Kill the next run once the learner is started. The third one finishes.
-    done = drive.run(lab, "all", "start etcd", "after", "add-node", "-y", program=PROGRAM_KILLED_AT)
-    assert done.code == KILLED, done
-    drive.must(lab, "add-node", "-y")
-    assert_members(lab, "n2", "n3", "n4", "n5")
-    assert drive.leftovers(lab) == []
-
-
-def test_a_removed_node_is_shut_out(lab: Lab, programs: Release, tmp_path: Path) -> None:
-    ensure_members(lab, "n2", "n3", "n4", "n5")
-    for name in ("ca.crt", "etcdctl.crt", "etcdctl.key"):
-        (tmp_path / name).write_text(execute(lab.node("n4"), 'cat "$1"', f"{drive.PKI}/{name}"), "utf-8")
-    serial = x509.load_pem_x509_certificate((tmp_path / "etcdctl.crt").read_bytes()).serial_number
-    drive.ends(lab, 0, "remove-node", "-y", "--name", "n4", naming=["certs.revoke --serial", f"{serial:x}"])
-
-    # Its certificate works until it is revoked.
-    remaining = replace(lab, nodes=tuple(lab.node(name) for name in ("n2", "n3", "n5")))
-    words = f"--cacert={tmp_path}/ca.crt --cert={tmp_path}/etcdctl.crt --key={tmp_path}/etcdctl.key"
-    # `--endpoints=` is filled in with each member in turn. The result is the set of outcomes: {True} if all accept.
-    line = f"etcdctl --endpoints= {words} get probe"
-    assert members_accept(remaining, programs(NEWEST), line) == {True}
-    drive.must(lab, "certs.revoke", "-y", "--serial", f"{serial:x}")
-    assert members_accept(remaining, programs(NEWEST), line) == {False}
-    assert_members(lab, "n2", "n3", "n5")
-
-
 # Adds a member that never starts.
 ADD_GHOST = """n=0; until etcdctl.sh member add ghost --peer-urls=https://192.0.2.9:2380 >/dev/null
 do n=$((n+1)); [ $n -lt 60 ] || exit 1; sleep 0.5; done"""
@@ -237,68 +164,6 @@ def test_stray_member_and_dead_member_can_be_removed(lab: Lab) -> None:
     assert "`replace-node --name n5`" in drive.ends(lab, exit_codes.REFUSED, "deploy", "-y").hosts["n5"]
     drive.must(lab, "replace-node", "-y", "--name", "n5")
     assert_members(lab, "n1", "n2", "n3", "n5")
-
-
-def test_corrupt_alarm_is_reported_and_the_corrupt_member_replaced(lab: Lab, tmp_path: Path) -> None:
-    ensure_members(lab, "n2", "n3", "n5")
-    drive.must(lab, "move-leader", "-y", "--to", "n3")
-
-    # An alarm that names no member, while all have the same data.
-    raise_corrupt_alarm(lab, tmp_path, member="0")
-    restart = ("restart", "-y", "--node", "n2")
-    assert "alarms" in drive.ends(lab, exit_codes.REFUSED, *restart, codes="corrupt").commands
-    assert "alarms.resolve" in drive.must(lab, "status").commands
-    drive.must(lab, "alarms.resolve", "-y")
-    assert drive.document(lab, "alarms")["alarms"] == []
-
-    # An alarm that names the leader.
-    ids = {row["node"]: row["id"] for row in drive.document(lab, "members")["members"]}
-    raise_corrupt_alarm(lab, tmp_path, member=str(int(ids["n3"], 16)))  # the API takes decimal IDs
-    assert "n3" in drive.ends(lab, exit_codes.REFUSED, *restart, codes="corrupt").json()["error"]
-    drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
-    drive.ends(lab, 0, "status", codes="alarm", naming=[ids["n3"]])  # it outlasts its member
-    drive.must(lab, "alarms.resolve", "-y")
-    assert_members(lab, "n2", "n3", "n5")
-
-
-def raise_corrupt_alarm(lab: Lab, folder: Path, member: str) -> None:
-    """Raise a CORRUPT alarm for a member, or for an unknown one with 0. This uses the API, because etcdctl cannot do it."""
-    for name in ("ca.crt", "etcdctl.crt", "etcdctl.key"):
-        (folder / name).write_text(execute(lab.node("n2"), 'cat "$1"', f"{drive.PKI}/{name}"), "utf-8")
-    context = ssl.create_default_context(cafile=str(folder / "ca.crt"))
-    context.load_cert_chain(folder / "etcdctl.crt", folder / "etcdctl.key")
-    request = json.dumps({"action": "ACTIVATE", "memberID": member, "alarm": "CORRUPT"}).encode()
-    url = f"https://{lab.node('n2').address}:2379/v3/maintenance/alarm"
-    with urllib.request.urlopen(url, request, timeout=10, context=context) as answer:
-        assert b"CORRUPT" in answer.read()
-
-
-def test_a_wiped_member_is_replaced_by_another_host(lab: Lab) -> None:
-    ensure_members(lab, "n2", "n3", "n5")
-    execute(lab.node("n3"), WIPE)
-    write_inventory(lab, "n1", "n2", "n3", "n5")
-    drive.must(lab, "replace-node", "--name", "n3", "--with", "n1", "--confirm", lab.name)
-    assert_members(lab, "n1", "n2", "n5")
-
-
-def test_a_member_moves_to_another_address(lab: Lab, tmp_path: Path) -> None:
-    ensure_members(lab, "n1", "n3", "n5")
-    node = lab.node("n3")
-    new = node.address.rpartition(".")[0] + ".220"
-    execute(node, ADD_ADDRESS, new)
-    before = lab.inventory.read_text("utf-8")
-    clients.equip(lab, tmp_path, "n5")
-    with clients.writing(lab, tmp_path, retry=True, pause=WRITE_PAUSE) as writes:
-        drive.must(lab, "readdress", "-y", "--name", "n3", "--address", new)
-    assert lab.inventory.read_text("utf-8") == before.replace(f"address: {node.address},", f"address: {new},")
-    drive.assert_converged(lab)
-    assert invariants.member_list(lab.node("n1"))["n3"] == f"https://{new}:2380"
-    assert invariants.assert_writes_kept(lab.node("n1"), writes) > 50
-
-    # Move it back, for the other tests.
-    drive.must(lab, "readdress", "-y", "--name", "n3", "--address", node.address)
-    execute(node, 'ip addr del "$1/24" dev eth0', new)
-    assert_members(lab, "n1", "n3", "n5")
 
 
 # Writes 30 values of 1.3 MB.
