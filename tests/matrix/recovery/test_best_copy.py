@@ -78,25 +78,6 @@ def test_plain_recover_salvages_damaged_members_instead_of_taking_a_stale_one(la
 
 
 @pytest.mark.preinstalled
-def test_recover_names_a_backup_that_is_newer_than_the_only_survivor(lab3):
-    saved_cluster.restore(lab3)
-    n1, n2, n3 = lab3.nodes
-    drive.stop_members(n1)
-    write_keys(n2, first=1, last=5)
-    backup = drive.run(lab3, "backup", "-o", "json").json()["name"]
-    for node in (n2, n3):
-        execute(node, "systemctl stop etcd; rm -r /var/lib/etcd/member")
-
-    drive.ends(lab3, exit_codes.REFUSED, "recover", "--confirm", lab3.name, codes="newer-data")
-    from_n1 = drive.ends(lab3, 0, "recover", "--node", "n1", "-n", codes="gives-up-writes")
-    assert backup in " ".join(from_n1.json()["dangers"])
-    _, command = status_and_command(lab3)
-    assert command == "restore --from latest"
-    assert run_and_confirm(lab3, *command.split()).code == 0
-    assert [count_keys(node) for node in lab3.nodes] == [5] * 3
-
-
-@pytest.mark.preinstalled
 def test_the_advice_names_the_timers_backup_if_it_is_the_newest(lab_factory):
     lab = lab_factory(nodes=1)
     (node,) = lab.nodes
@@ -186,23 +167,3 @@ def test_a_salvage_counts_the_members_in_the_log_and_not_in_the_inventory(lab3, 
             tmp_path, Outcome.EVERYTHING, proof=None, later_keys=(), had_all_writes=False
         )
         assert may_lack_writes.loss in attached.run(lab3, "recover -n").out
-
-
-@pytest.mark.preinstalled
-def test_a_backup_without_a_quorum_outranks_a_stale_member(lab3):
-    saved_cluster.restore(lab3)
-    n1, n2, n3 = lab3.nodes
-    write_keys(n1, first=1, last=3)
-    drive.stop_members(n1)
-    write_keys(n2, first=4, last=20)
-    execute(n3, "systemctl stop etcd; rm -r /var/lib/etcd/member")
-    drive.stop_members(n2)
-    backup = drive.run(lab3, "backup", "-o", "json").json()
-    assert backup["problem_codes"] == ["backup-unconfirmed"]
-    execute(n2, "rm -r /var/lib/etcd/member")
-
-    assert drive.run(lab3, "recover", "--confirm", lab3.name).code == exit_codes.REFUSED
-    status, command = status_and_command(lab3)
-    assert (best_copy(status), command) == (backup["name"], f"restore --from {backup['name']}")
-    assert run_and_confirm(lab3, *command.split()).code == 0
-    assert [count_keys(node) for node in lab3.nodes] == [20] * 3

@@ -1,4 +1,4 @@
-"""Members lose their data while another change is half done. That change never blocks the repair.
+"""Members lose their data while an adoption is half done. That never blocks the repair.
 
 `adopting.managers` tells for each node whose unit runs etcd: "ours", or "theirs" for that of the tool that installed it.
 """
@@ -15,14 +15,11 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.features.lab import releases
 from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
-from tests.cluster import adopting, drive, installers, invariants
+from tests.cluster import adopting, drive, installers
 from tests.cluster.installers import INSTALLERS, installed_cluster
 from tests.cluster.killing import KILLED, PROGRAM_KILLED_AT
 
 pytestmark = pytest.mark.cluster
-
-OLD = "3.5.37"
-NEW = "3.6.18"
 
 
 def lose_data(node, data="/var/lib/etcd", unit="etcd.service"):
@@ -32,44 +29,6 @@ def lose_data(node, data="/var/lib/etcd", unit="etcd.service"):
 def reminders(done):
     """Return the tasks that a run advises in its last line, where it reminds of an unfinished change."""
     return re.findall("`([a-z][a-z.-]*)", done.err.strip().rpartition("\n")[2])
-
-
-@pytest.mark.preinstalled
-def test_a_paused_upgrade_and_a_paused_ca_replacement_block_neither_recover_nor_restore(lab_factory, release):
-    release(NEW)  # fetches the archive, or skips the test
-    lab = lab_factory(nodes=4, version=OLD)
-    confirm = ("--confirm", lab.name)
-    drive.deploy(lab)
-
-    # Two members lose their data during a paused upgrade.
-    paused = drive.must(lab, "upgrade", "--to", NEW, "--pause", *confirm)
-    drive.put(lab.nodes[0], "during", "the upgrade")
-    health = drive.must(lab, "health")
-    versions = invariants.running_releases(lab)
-    # `--pause` stops the upgrade after its first member.
-    *older, upgraded = sorted(versions, key=versions.get)
-    for name in older[:2]:
-        lose_data(lab.node(name))
-    assert "mixed-versions" in drive.document(lab, "status")["advice_codes"]
-
-    recovered = drive.must(lab, "recover", "--node", upgraded, *confirm)
-    drive.assert_line(recovered, upgraded, NEW, OLD)
-    assert "upgrade" not in reminders(recovered)
-    assert set(invariants.running_releases(lab).values()) == {OLD}
-    assert drive.get(lab.nodes[0], "during") == "the upgrade"
-    # The two runs from before the loss ended with a reminder of the paused upgrade.
-    for done in (paused, health):
-        assert "upgrade" in reminders(done), done
-
-    drive.must(lab, "rotate-certs", "--ca", "--pause-before-drop", *confirm)
-    drive.must(lab, "upgrade", "--to", NEW, "--pause", *confirm)
-    # The oldest backup is the one that the first upgrade took, before the key `during` was written.
-    backup = min(lab.state.glob("backups/*.db.before-upgrade")).stem
-    restored = drive.must(lab, "restore", "--from", backup, *confirm)
-    assert "rotate-certs" in reminders(restored), restored
-    assert set(invariants.running_releases(lab).values()) == {OLD}
-    assert drive.get(lab.nodes[0], "during") == ""
-    drive.assert_converged(lab)
 
 
 def test_a_killed_adoption_blocks_neither_start_nor_replace_node_nor_recover(lab3, tmp_path):

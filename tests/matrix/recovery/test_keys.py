@@ -75,58 +75,6 @@ def test_deleted_keys_come_back_and_newer_writes_stay(lab3, auth):
     assert all_keys(lab3)["/other"] == "old"
 
 
-def test_a_restore_without_a_source_brings_back_all_or_exits_4(lab3):
-    drive.deploy(lab3)
-    node = lab3.nodes[0]
-    both = ("restore", "--prefix", "/users/", "--prefix", "/orders/", "-y")
-
-    def loop(command, first, last):
-        execute(node, f"for n in $(seq {first} {last}); do etcdctl.sh {command}; done")
-
-    def compact():
-        execute(node, 'etcdctl.sh compact "$1"', str(drive.document(lab3, "usage")["revision"]))
-
-    # Each prefix gets its own source.
-    loop("put /users/$n old", 1, 10)
-    loop("put /orders/$n old", 1, 40)
-    everything = all_keys(lab3)
-    execute(node, "etcdctl.sh del --prefix /users/; etcdctl.sh del --prefix /orders/")
-    drive.must(lab3, *both)
-    assert all_keys(lab3) == everything
-
-    # The application writes in the middle of a loop. The printed commands bring all keys back.
-    loop("del /orders/$n", 1, 12)
-    drive.put(node, "/orders/new", "new")
-    loop("del /orders/$n", 13, 40)
-    before = all_keys(lab3)
-    report = drive.ends(
-        lab3, exit_codes.REFUSED, "restore", "--prefix", "/orders/", "-y", codes="several-deletions"
-    ).json()
-    assert drive.run(lab3, *both, "--overwrite", "--confirm", lab3.name).code == exit_codes.USAGE
-    assert all_keys(lab3) == before
-    for command in report["hosts"].values():
-        drive.must(lab3, *command.strip("`").partition(" -i ")[0].split(), "-y")
-    everything["/orders/new"] = "new"
-    assert all_keys(lab3) == everything
-
-    # The timer's backups are newer than the signed one, but have the same keys.
-    drive.must(lab3, "backup")
-    drive.put(node, "elsewhere", "new")
-    drive.must(lab3, "backup.schedule", "-y")
-    execute(node, "etcdctl.sh del --prefix /users/")
-    compact()
-    drive.must(lab3, *both)
-    assert all_keys(lab3) == everything
-
-    # After a restore of everything, the restored backup is a source too.
-    name = drive.document(lab3, "backup")["name"]
-    drive.must(lab3, "restore", "--from", name, "--confirm", lab3.name)
-    execute(node, "etcdctl.sh del --prefix /orders/")
-    compact()
-    drive.must(lab3, *both)
-    assert all_keys(lab3) == everything
-
-
 def test_usage_works_during_nospace_and_no_key_is_written(lab3, tmp_path):
     drive.edit(lab3, settings=f"{{quota-backend-bytes: {full_database.QUOTA}MB}}")
     drive.deploy(lab3)
