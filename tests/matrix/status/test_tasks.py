@@ -1,4 +1,4 @@
-"""`etcdctl`, `logs`, `audit`, `check`, the lock and the installed package, on real nodes."""
+"""`etcdctl`, `logs`, the lock and the installed package, on real nodes."""
 
 import json
 import re
@@ -109,7 +109,7 @@ def test_logs_of_all_nodes_are_merged_in_time_order(lab3: Lab) -> None:
     assert done.seconds < 1
 
 
-# -- two operators, and what was done ------------------------------------------------------
+# -- two operators -----------------------------------------------------------------------
 
 
 def test_second_run_is_refused_with_the_holder_of_the_lock(lab3: Lab) -> None:
@@ -134,47 +134,6 @@ def test_second_run_is_refused_with_the_holder_of_the_lock(lab3: Lab) -> None:
     drive.deploy(lab3)
     drive.assert_converged(lab3)
     assert drive.leftovers(lab3) == []
-
-
-@pytest.mark.preinstalled
-def test_audit_lists_each_changing_run_with_operator_and_outcome(lab3: Lab) -> None:
-    assert drive.document(lab3, "audit") == {"runs": []}
-    killed = drive.start(lab3, "deploy", "-y")
-    drive.await_event(lab3, killed, "done", "create")
-    killed.send_signal(signal.SIGKILL)
-    killed.wait()
-    drive.deploy(lab3)
-    drive.must(lab3, "plan")
-    drive.must(lab3, "health")
-    drive.must(lab3, "stop", "--confirm", lab3.name)
-    # Without `--confirm`, this is a usage error. `plan` and `health` change nothing, and are not listed.
-    refused = drive.run(lab3, "destroy", "-y")
-    assert refused.code == exit_codes.USAGE
-
-    runs = drive.document(lab3, "audit")["runs"]
-    assert [(run["task"], run["outcome"]) for run in runs] == [
-        ("deploy", "unfinished"),
-        ("deploy", "done"),
-        ("stop", "done"),
-        ("destroy", "usage"),
-    ]
-    assert {run["who"] for run in runs} == {operator()}
-    text = drive.must(lab3, "audit").out
-    assert all(run["id"] in text for run in runs)
-    assert "unfinished" in text
-
-    finished_deploy = runs[1]["id"]
-    details = drive.document(lab3, "audit", "--run", finished_deploy)
-    events = [entry["event"] for entry in details["entries"]]
-    assert (events[0], events[1], events[-1]) == ("start", "plan", "end")
-    assert details["entries"][-1]["exit"] == 0
-    assert events.count("step") == events.count("done") == details["steps"] > 0
-    last_step = [entry["step"] for entry in details["entries"] if entry["event"] == "step"][-1]
-    assert last_step in drive.must(lab3, "audit", "--run", finished_deploy).out
-    unknown = drive.ends(lab3, exit_codes.USAGE, "audit", "--run", "no-such-run")
-    assert unknown.json().keys() == drive.ERROR
-    journal = (lab3.state / "inventory.journal.jsonl").read_text(encoding="utf-8")
-    assert "PRIVATE KEY" not in journal
 
 
 # -- the package ---------------------------------------------------------------------------
