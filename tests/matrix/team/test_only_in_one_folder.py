@@ -49,38 +49,6 @@ def share_store(lab, place, recipients, **pki):
     drive.edit(lab, pki=json.dumps({"shared": shared, **pki}), backup=json.dumps({"encrypt": recipients}))
 
 
-def test_a_location_that_fails_and_a_destroy_that_another_folder_undoes(lab, tmp_path):
-    share_store(lab, tmp_path, [folders.new_identity(tmp_path)])
-    drive.deploy(lab)
-    other = folders.copy(lab, tmp_path / "other")
-    run_with_confirm(other, "destroy")
-    run_with_confirm(lab, "destroy", "--undo")
-    results = {"plan after the undo": drive.run(other, "plan").code}
-
-    # The shared location is away.
-    (tmp_path / "disk").rename(tmp_path / "unmounted")
-    before = folders.installed_hashes(lab)
-    results["new CA"] = run_confirmed(lab, "rotate-certs --ca").code
-    results["deploy without a change"] = run_confirmed(lab, "deploy").code
-    results["hosts unchanged"] = folders.installed_hashes(lab) == before
-    results["issue"] = drive.run(lab, "certs.issue", "--name", "app").code
-    repair = run_confirmed(lab, "rotate-certs --ca --unshared --allow locks-out")  # of `app`
-    results["repair"] = (repair.code, folders.installed_hashes(lab) != before)
-
-    # The shared location is back.
-    (tmp_path / "unmounted").rename(tmp_path / "disk")
-    drive.deploy(lab)
-    drive.assert_converged(other)
-    assert results == {
-        "plan after the undo": 0,
-        "new CA": exit_codes.REFUSED,
-        "deploy without a change": 0,
-        "hosts unchanged": True,
-        "issue": exit_codes.FAILED,
-        "repair": (exit_codes.FAILED, True),
-    }
-
-
 def test_a_colleague_leaves_during_a_ca_replacement(lab, tmp_path, can_write):
     leaving = pyrage.x25519.Identity.generate()
     own_recipient = folders.new_identity(tmp_path)

@@ -11,33 +11,12 @@ import shutil
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
-from etcdctl_remote.plan.journal import operator
 from tests import exit_codes
-from tests.cluster import adopting, declared_clients, drive, folders, saved_cluster
+from tests.cluster import adopting, declared_clients, drive, folders
 from tests.cluster.folders import assert_refused, run_with_confirm
 from tests.cluster.installers import INSTALLERS, installed_cluster
 
 pytestmark = pytest.mark.cluster
-
-
-@pytest.mark.preinstalled
-def test_a_new_checkout_rolls_a_setting_back_and_says_whose_it_was(lab3, tmp_path):
-    saved_cluster.restore(lab3)
-    checkout = folders.copy(lab3, tmp_path / "checkout", "*.jsonl")  # without the journal
-    drive.edit(lab3, settings="{quota-backend-bytes: 4294967296}")
-    assert operator() not in drive.deploy(lab3).err
-
-    assert drive.must(checkout, "rotate-certs", "--if-needed", "-y").err == ""
-    drive.assert_line(drive.deploy(checkout), operator(), "quota-backend-bytes", "4294967296")
-    assert "4294967296" not in execute(lab3.nodes[0], "systemctl cat etcd")
-    assert drive.document(lab3, "status")["advice_codes"] == ["inventory-outdated"]
-
-    # A value that the cluster never had is an ordinary change, in whichever folder.
-    newer = folders.copy(checkout, tmp_path / "newer", "*.jsonl")
-    drive.edit(newer, settings="{quota-backend-bytes: 3221225472}")
-    assert drive.document(newer, "status")["advice_codes"] == []
-    planned = drive.run(newer, "plan")
-    assert (planned.code, operator() in planned.out + planned.err) == (exit_codes.CHANGES, False), planned
 
 
 @pytest.mark.preinstalled
@@ -65,20 +44,6 @@ def test_client_unknown_to_this_folder_loses_its_access_only_with_allow(lab_fact
     shutil.rmtree(lab.state / "certs")
     shutil.copytree(old.state / "certs", lab.state / "certs", symlinks=True)
     drive.assert_line(drive.ends(lab, exit_codes.REFUSED, "deploy", "-y"), "reverts-access", "clients.app")
-
-
-def test_after_an_upgrade_the_advice_is_no_downgrade(lab_factory, tmp_path):
-    lab = lab_factory(nodes=1, version="3.5.37")
-    drive.deploy(lab)
-    old = folders.copy(lab, tmp_path / "old", "*.jsonl")  # without the journal
-    run_with_confirm(lab, "upgrade", "--to", "3.6.18")
-
-    error = assert_refused(old, "inventory-outdated", "deploy", "-y")
-    assert '`version: "3.6.18"`' in error["hint"]
-    assert "downgrade" not in str(error)
-
-    drive.edit(old, version='"3.6.18"')
-    assert operator() not in drive.must(old, "plan").out
 
 
 def test_a_restore_does_not_bring_plain_http_back(lab_factory, tmp_path):

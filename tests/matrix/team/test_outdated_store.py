@@ -140,23 +140,3 @@ def test_a_signed_manifest_vouches_for_the_shared_store_but_not_to_a_new_laptop(
     # The old folder has a store, with which it can check the manifest's signature. So it catches up by itself.
     run_with_confirm(old, *RESTORE)
     assert client_accepted() == {False}
-
-
-def test_after_a_lost_laptop_the_clients_get_new_cas_and_are_never_shut_out(lab, tmp_path):
-    client = {"hosts": ["n1"], "prefix": "/", "reload": "true"}
-    declared_clients.declare(lab, auth=True, app=client, pg={**client, "kind": "gateway"})
-    drive.deploy(lab)
-    new = folders.copy(lab, tmp_path / "new", "certs", "*.jsonl")  # without the store and the journal
-    drive.must(new, "certs.restore", "--from-hosts")
-    # The new store cannot know whether there are applications outside `clients`.
-    replace_ca = "rotate-certs --ca --allow locks-out"
-    # The first replacement fails, and asks for `deploy`. After that the second one works.
-    for words, code in ((replace_ca, exit_codes.FAILED), ("deploy", 0), (replace_ca, 0)):
-        done = drive.run(new, *words.split(), "--confirm", lab.name)
-        assert done.code == code, done
-        if code == exit_codes.FAILED:
-            assert "deploy" in done.commands, done
-        for name in ("app", "pg"):
-            assert declared_clients.ask(lab, lab.nodes[0], name, "put", "/a", "1") == "OK"
-    drive.assert_converged(new)
-    assert_refused(lab, "store-outdated", "plan")

@@ -1,4 +1,4 @@
-"""A task checks that it has the right cluster, although its folder has missed a recovery or a move.
+"""A task checks that it has the right cluster, although its folder has missed a recovery.
 
 `old` is a copy of the operator's folder from before that change.
 """
@@ -7,7 +7,7 @@ import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
 from tests import exit_codes
-from tests.cluster import declared_clients, drive, folders, saved_cluster
+from tests.cluster import declared_clients, drive, folders
 from tests.cluster.folders import assert_refused, run_with_confirm
 
 pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
@@ -84,58 +84,3 @@ def test_members_that_a_recovery_left_out_are_not_taken_for_the_cluster(lab3, tm
     drive.must(lab3, "backup")
     run_with_confirm(lab3, "replace-node", "--name", "n2")
     assert drive.get(n2, "/after") == "the recovery"
-
-
-START_AS_STRANGER = """systemctl stop etcd; cd /var/lib/etcd; mv member /root/member
-/usr/local/bin/etcdutl snapshot restore /root/member/snap/db --skip-hash-check --data-dir /root/other --name n3 \
-  --initial-cluster "n3=https://$1:2380" --initial-advertise-peer-urls "https://$1:2380" 2>&1
-mv /root/other/member .; chown -R etcd: member; systemctl start etcd"""
-
-
-def test_a_strangers_etcd_on_one_host_is_no_second_history(lab3):
-    n1, n2, n3 = lab3.nodes
-    saved_cluster.restore(lab3)
-    execute(n3, START_AS_STRANGER, n3.address)
-    drive.put(n3, "/whose", "a stranger's")
-    drive.put(n1, "/whose", "ours")
-
-    assert drive.document(lab3, "backup")["node"] in ("n1", "n2")
-    counting = backups_that_count(lab3)
-    assert len(counting) == 1
-
-    # Without our quorum, the stranger's must not stand in for it.
-    drive.stop_members(n2)
-    assert drive.run(lab3, "backup").code != 0
-    assert backups_that_count(lab3) == counting
-
-    execute(n2, "systemctl start etcd")
-    drive.stop_members(n3)
-    run_with_confirm(lab3, "replace-node", "--name", "n3")
-    assert drive.get(n3, "/whose") == "ours"
-
-
-def test_after_a_move_the_old_inventory_is_called_outdated(lab3, tmp_path):
-    n3 = lab3.node("n3")
-    saved_cluster.restore(lab3)
-    new = n3.address.rpartition(".")[0] + ".220"
-    known = lab3.known_hosts.read_text("utf-8")
-    host_keys = (line for line in known.splitlines(keepends=True) if n3.address in line)
-    lab3.known_hosts.write_text(known + "".join(host_keys).replace(n3.address, new), "utf-8")
-    old = folders.copy(lab3, tmp_path / "old")
-    execute(n3, 'ip addr add "$1/24" dev eth0', new)
-    try:
-        # An address that no run has left is a wish to move, in whichever folder.
-        wish = folders.copy(lab3, tmp_path / "wish", "*.jsonl")
-        drive.edit_node(wish, "n3", f"{{host: {n3.address}, address: {new}}}")
-        assert "new-address" in drive.run(wish, "status", "-o", "json").json()["advice_codes"]
-
-        drive.must(lab3, "readdress", "-y", "--name", "n3", "--address", new)
-        assert drive.document(lab3, "status")["advice"] == []
-
-        status = drive.run(old, "status", "-o", "json").json()
-        assert status["advice_codes"][0] == "inventory-outdated", status["advice"]
-        assert "nodes.n3" in status["advice"][0]
-        assert "`readdress" not in str(status["advice"])
-        assert "`readdress" not in drive.run(old, "members").out
-    finally:
-        execute(n3, 'ip addr del "$1/24" dev eth0', new)

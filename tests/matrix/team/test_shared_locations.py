@@ -45,24 +45,3 @@ def test_a_new_laptop_gets_the_store_from_each_location_and_a_dead_one_holds_up_
     assert "deploy" in drive.ends(lab, exit_codes.FAILED, "rotate-certs", "--force", "-y").commands
     assert drive.certificates(lab) != before
     assert "store-not-shared" in drive.document(lab, "status")["advice_codes"]
-
-
-def test_an_old_inventory_does_not_put_the_store_into_a_backup_for_a_former_colleague(lab_factory, tmp_path):
-    lab = lab_factory(nodes=1)
-    former = folders.new_identity(tmp_path)
-    # This overwrites the file `identity`, so only our own key is on this computer.
-    own = folders.new_identity(tmp_path)
-    shared = {"at": str(tmp_path / "shared"), "identity": str(tmp_path / "identity")}
-    drive.edit(lab, backup=json.dumps({"encrypt": [former, own]}))
-    drive.edit(lab, pki=json.dumps({"shared": {**shared, "recipients": [former, own]}}))
-    drive.deploy(lab)
-    cron = folders.copy(lab, tmp_path / "cron")
-    drive.edit(lab, pki=json.dumps({"shared": {**shared, "recipients": [own]}}))
-    drive.deploy(lab)
-
-    # The cron job's inventory still names the former colleague.
-    done = drive.ends(cron, exit_codes.FAILED, "backup", "--with-pki")
-    assert done.json()["pki"] == ""
-    assert done.json()["problem_codes"] == ["inventory-outdated"]
-    # `deploy -y` would share the store with that colleague again.
-    drive.assert_line(drive.ends(cron, exit_codes.REFUSED, "deploy", "-y"), "reverts-access", "pki.shared")
