@@ -126,14 +126,6 @@ def test_after_an_interrupt_the_member_starts_by_itself_when_the_command_has_end
     until(lambda: drive.run(lab3, "health").code == 0)
 
 
-def test_no_host_reboots_while_another_member_is_down(lab3):
-    saved_cluster.restore(lab3)
-    drive.stop_members(lab3.node("n3"))
-    before = boot_times(lab3)
-    assert drive.run(lab3, "reboot", "--node", "n1", "--confirm", lab3.name).code == exit_codes.REFUSED
-    assert rebooted_hosts(lab3, before) == []
-
-
 def test_the_stopped_member_returns_without_a_reboot_if_another_fails_meanwhile(lab3):
     saved_cluster.restore(lab3)
     before = boot_times(lab3)

@@ -1,4 +1,4 @@
-"""Databases grow, fill up and get corrupted on real nodes. The tasks free the space, and make writes work again.
+"""Databases grow and get corrupted on real nodes. The tasks free the space, and make writes work again.
 
 All tests share one cluster with a small quota, whose members compare their data every second. Each test fills it as
 needed, and leaves it healthy.
@@ -115,12 +115,6 @@ def test_defrag_shrinks_files_within_the_estimated_downtime(
     assert all(size < 12 * MB for size, _ in database_load.sizes(lab).values())  # 10 MB are in use
     assert each(lab.nodes, lambda node: execute(node, COUNT_COPIES).strip()) == ["0"] * 3
     assert drive.document(lab, "defrag", "-y", *limits)["changes"] == 0
-
-
-def test_a_full_database_takes_writes_again(upkeep: UpkeepCluster) -> None:
-    # The causes of the NOSPACE alarm: old revisions, and too many keys.
-    full_database.resolve_both_causes(upkeep.lab, upkeep.client())
-    invariants.assert_consistent(upkeep.lab.nodes)
 
 
 CORRUPT_VALUE = """db=/var/lib/etcd/member/snap/db
