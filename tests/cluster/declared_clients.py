@@ -2,9 +2,7 @@
 
 import json
 
-from etcdctl_remote.console.run.canary import _describe_losses
 from etcdctl_remote.features.lab.hosts import execute
-from etcdctl_remote.plan.canary import CanaryReport
 
 from . import drive
 
@@ -47,11 +45,6 @@ def run_with_canary(lab, *words):
     assert canary["acknowledged"] > 0, done
     assert canary["lost"] == 0, done
     return done
-
-
-def assert_canary_ran(done):
-    """Assert the same for a run without JSON, whose closing line counts the losses only if writes were acknowledged."""
-    assert _describe_losses(CanaryReport(lost=0)) in done.out, done
 
 
 def enable_by_hand(lab, *with_users):

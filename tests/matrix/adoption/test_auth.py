@@ -58,8 +58,7 @@ def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeyp
 
         # Adopt, and undo that.
         before = adopting.files(lab)
-        adopted = drive.must(lab, "adopt", "-y", *PASSWORD_FLAG)
-        declared_clients.assert_canary_ran(adopted)
+        adopted = declared_clients.run_with_canary(lab, "adopt", "-y", *PASSWORD_FLAG)
         assert as_root("user", "list") == ["etcdctl-remote", "root"]  # we have added a user of our own
         drive.must(lab, "adopt", "--undo", "-y")
         # The undo has removed our user and our role, and no file differs from before the adoption.
@@ -70,7 +69,7 @@ def test_auth_stays_as_it_is_and_every_task_works(lab_factory, tmp_path, monkeyp
         # Adopt for good.
         adopted_again = drive.must(lab, "adopt", "-y", *PASSWORD_FLAG)
         journal = "".join(path.read_text() for path in lab.state.glob("*.jsonl"))
-        assert "se:c ret" not in adopted.err + adopted_again.err + journal
+        assert "se:c ret" not in adopted.out + adopted.err + adopted_again.err + journal
         # Only Pigsty has TLS without client certificates, and our unit keeps that.
         assert ("--client-cert-auth=false" in execute(node, "systemctl cat etcd")) is (installer is PIGSTY)
         drive.assert_converged(lab)

@@ -195,7 +195,7 @@ def test_certificates_with_the_subject_of_their_ca_serve_until_they_are_renewed(
 
         # A new member, a new name in the certificates, and an upgrade.
         adopting.edit(lab, nodes=inventory["nodes"] | {new.name: new.address})
-        declared_clients.assert_canary_ran(drive.must(lab, "add-node", *confirm))
+        declared_clients.run_with_canary(lab, "add-node", *confirm)
         adopting.edit(lab, pki=inventory["pki"] | {"names": ["etcd.example.net"]})
         drive.must(lab, "deploy", *confirm)
         assert "etcd.example.net" in str(drive.served_certificate(lab.nodes[0], port=2379).extensions)
