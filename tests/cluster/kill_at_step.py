@@ -14,8 +14,6 @@ If HOST is `all`, STEP is the title of a step (`*` matches any text) or `STAGE: 
 
 - `after`: all hosts of the stage have done the step
 - `held`: the same, but a host that has done the step does not continue
-
-`all-but-n3` with `STAGE: STEP` works like `all`, but n3 does not begin that stage.
 """
 
 import os
@@ -63,7 +61,7 @@ def kill_at(host: str, number: int, when: str) -> None:
     Journal.__call__ = listen  # type: ignore[method-assign, assignment]
 
 
-def kill_when_all_did(title: str, *, held: bool, but: str = "") -> None:
+def kill_when_all_did(title: str, *, held: bool) -> None:
     """Patch the journal to kill the process when a stage's last host has done the step. With `held`, no host continues."""
     record = Journal.__call__
     missing: set[str] = set()
@@ -75,9 +73,7 @@ def kill_when_all_did(title: str, *, held: bool, but: str = "") -> None:
         if isinstance(event, StageStarted):
             stage = event.title
             missing.clear()
-            missing.update({*event.hosts} - {but})
-        if isinstance(event, StepStarted) and event.host == but and title.startswith(f"{stage}: "):
-            threading.Event().wait()
+            missing.update(event.hosts)
         if isinstance(event, StepDone) and fnmatchcase(event.step, title.removeprefix(f"{stage}: ")):
             missing.discard(event.host)
             if not missing:
@@ -90,8 +86,8 @@ def kill_when_all_did(title: str, *, held: bool, but: str = "") -> None:
 
 if __name__ == "__main__":
     _, target, step, moment, *words = sys.argv
-    if target == "all" or target.startswith("all-but-"):
-        kill_when_all_did(step, held=moment == "held", but=target.partition("-but-")[2])
+    if target == "all":
+        kill_when_all_did(step, held=moment == "held")
     else:
         kill_at(target, int(step), moment)
     sys.argv = ["etcdctl-remote", *words]

@@ -8,7 +8,6 @@ from etcdctl_remote.errors import TimedOut
 from etcdctl_remote.features.lab.hosts import await_boot, execute
 from etcdctl_remote.features.lab.model import Lab, LabNode, each
 from tests.lab.scripts import script
-from tests.waiting import until
 
 BALLAST = "lab-ballast"
 
@@ -20,12 +19,6 @@ def cut(one: LabNode, other: LabNode) -> None:
     """Drop all IPv4 and IPv6 packets between two nodes, in both directions. SSH from outside still works."""
     execute(one, script("cut"), *_addresses(other))
     execute(other, script("cut"), *_addresses(one))
-
-
-def heal(one: LabNode, other: LabNode) -> None:
-    """Undo `cut`."""
-    execute(one, script("heal"), *_addresses(other))
-    execute(other, script("heal"), *_addresses(one))
 
 
 def isolate(lab: Lab, node: LabNode) -> None:
@@ -73,13 +66,6 @@ def power_on(node: LabNode) -> None:
     """Start a node that is off, and wait until it is up."""
     node.handle().start()
     await_boot(node)
-
-
-def power_on_with_stuck_etcd(node: LabNode) -> None:
-    """Start a node whose etcd finds no quorum, so that systemd never finishes the boot."""
-    node.handle().start()
-    awaited = 'systemctl is-active -q ssh && [ "$(systemctl show -P MainPID etcd)" != 0 ]'
-    until(lambda: node.handle().exec_run(["sh", "-c", awaited]).exit_code == 0, pause=0.2)
 
 
 def reboot(node: LabNode) -> None:
