@@ -18,7 +18,6 @@ ETCD = "3.5.16"
 """A version of etcd that all our releases know. Debian has it, so it need not be built."""
 STOPPED = "stop etcd"
 MOVED_ASIDE = "move * aside*"
-SWITCHED = "write /etc/etcd/identity"
 STARTED = "start etcd"
 SERVING = "record * that the data is in place"  # a step's title
 MEMBER_REMOVED = "remove n3 *"

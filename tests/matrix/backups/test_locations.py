@@ -1,9 +1,11 @@
-"""Where backups are stored and restored: full disks, an encrypted folder, and other hosts.
+"""Where backups are stored and restored: full disks, an encrypted folder, SFTP, S3, and other hosts.
 
 `saved_cluster.restore` only gives the lab a freshly deployed cluster: it is not the task `restore`. `drive.MAKE_BLANK`
-wipes a node.
+wipes a node. `moto` is a local server that imitates S3.
 """
 
+import json
+import os
 import shutil
 import subprocess
 from dataclasses import replace
@@ -16,6 +18,7 @@ from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab, each
 from tests import exit_codes
 from tests.cluster import drive, invariants, saved_cluster, secrets
+from tests.contract.object_stores import KEYS, moto
 from tests.lab import faults
 from tests.matrix.backups.backup_folder import backup_files
 
@@ -82,6 +85,38 @@ def test_cluster_is_rebuilt_from_the_store_after_losing_laptop_and_hosts(lab3: L
     assert drive.get(lab3.nodes[2], "before") == "kept"
     invariants.assert_consistent(lab3.nodes)
     drive.assert_converged(lab3)
+
+
+def test_backup_goes_to_folder_sftp_and_s3_and_restores_from_there(lab3: Lab, tmp_path: Path) -> None:
+    saved_cluster.restore(lab3)
+    first = lab3.nodes[0]
+    nas = lab3.nodes[2]  # also serves as the SFTP server
+    # Put an `ssh` first on the PATH that knows the lab's key and hosts.
+    ssh = tmp_path / "ssh"
+    ssh.write_text(f'#!/bin/sh\nexec {shutil.which("ssh")} -F {tmp_path}/config "$@"\n')
+    ssh.chmod(0o755)
+    (tmp_path / "config").write_text(f"IdentityFile {lab3.key}\nUserKnownHostsFile {lab3.known_hosts}\n")
+    with moto() as port:
+        env = {**KEYS, "PATH": f"{tmp_path}:{os.environ['PATH']}"}
+        bucket = f"s3://backups/etcd?endpoint=http://127.0.0.1:{port}"
+        locations = ("backups", f"sftp://ops@{nas.address}/~/backups", bucket)
+        drive.edit(lab3, backup=f"{{to: {json.dumps(locations)}}}")
+        drive.put(first, "before", "kept")
+        backup = drive.ends(lab3, 0, "backup", env=env).json()
+        assert len(backup["stored"]) == 3
+        drive.ends(lab3, 0, "backup.list", "--check", env=env)
+        verified = drive.ends(lab3, 0, "backup.verify", env=env).json()["backups"]
+        assert [copy["problem"] for copy in verified] == [None] * 3
+
+        drive.put(first, "after", "the backup")
+        address = f"s3://backups/etcd/{backup['name']}?endpoint=http://127.0.0.1:{port}"
+        drive.ends(lab3, 0, "restore", "--from", address, "--confirm", lab3.name, env=env)
+    assert (drive.get(nas, "before"), drive.get(nas, "after")) == ("kept", "")
+
+    # The object store has died.
+    without_s3 = drive.ends(lab3, exit_codes.FAILED, "backup", env=env).json()
+    assert without_s3["problem_codes"] == ["backup-not-stored"]
+    assert [place.startswith("s3:") for place in without_s3["stored"]] == [False, False]
 
 
 def test_backup_is_restored_onto_other_hosts(lab_factory: drive.Factory) -> None:

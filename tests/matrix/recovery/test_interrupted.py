@@ -1,6 +1,6 @@
-"""A backup or a restore is interrupted, and a later run finishes it.
+"""A backup, a restore, an undo or a recovery is interrupted, and a later run finishes it.
 
-Some tests first run the task undisturbed, and read its steps from the journal. They then kill it at each *cut*: a
+Most tests first run the task undisturbed, and read its steps from the journal. They then kill it at each *cut*: a
 `KillPoint`, which names a host and a step. The key `after` is written after the backup, so a restore removes it, and an
 undo brings it back. `saved_cluster.restore` only gives the lab a freshly deployed cluster: it is not the task `restore`.
 """
@@ -95,6 +95,96 @@ def test_killed_restore_is_finished_by_a_rerun(lab3: Lab) -> None:
         drive.assert_converged(lab3)
 
     check_each(list(cut_by_step.values()), check)
+
+
+@pytest.mark.timeout(900)
+def test_killed_undo_is_finished_and_killed_restore_is_ended_by_start(lab3: Lab) -> None:
+    restore = back_up_between_two_writes(lab3)
+    _kill_and_rerun_undo(lab3, restore)
+    _end_a_killed_restore_with_start(lab3, restore)
+
+
+def _kill_and_rerun_undo(lab: Lab, restore: tuple[str, ...]) -> None:
+    """Kill an undo, and let the next one finish it, even if all data is back and no member runs yet.
+
+    Steps are chosen by title, because their number depends on which host has the newest data.
+    """
+    undo = ("restore", "--undo", "--confirm", lab.name)
+    drive.must(lab, *restore)
+    drive.must(lab, *undo)
+    undo_cuts = [
+        cut
+        for cut in kill_points(last_run(lab), "after")
+        if re.match("move|start|record.*has ended", cut.step)
+    ]
+    cut_by_step = {cut.step: cut for cut in undo_cuts}
+    assert len(cut_by_step) == 3  # the move, the start and the record
+
+    def check(cut: KillPoint) -> None:
+        drive.must(lab, *restore)
+        kill_point = ("all", cut.step, "after")
+        done = drive.run(lab, *kill_point, *undo, program=PROGRAM_KILLED_AT)
+        assert done.code == KILLED, done
+        rerun = drive.run(lab, *undo)
+        # If the kill came after the undo had ended, the rerun rightly finds nothing to undo.
+        ended = (
+            cut.step.endswith("has ended") and rerun.code == exit_codes.REFUSED and "status" in rerun.commands
+        )
+        assert ended or rerun.code == 0, rerun
+        assert {drive.get(node, "after") for node in lab.nodes} == {"the backup"}
+        drive.assert_converged(lab)
+
+    check_each(list(cut_by_step.values()), check)
+
+
+def _end_a_killed_restore_with_start(lab: Lab, restore: tuple[str, ...]) -> None:
+    """Kill a restore when the new data is in place and all members are still stopped.
+
+    `status` must advise `start`, and must not advise deleting the old data.
+    """
+    kill_point = ("all", "write /etc/etcd/identity", "after")
+    done = drive.run(lab, *kill_point, *restore, program=PROGRAM_KILLED_AT)
+    assert done.code == KILLED, done
+    assert_start_is_advised(lab)
+    assert not any("rm -r" in command for command in drive.must(lab, "status").commands)
+    drive.must(lab, "start", "-y")
+    assert {drive.get(node, "after") for node in lab.nodes} == {""}
+    # This file is the host's record of the restore.
+    assert execute(lab.nodes[0], "cat /etc/etcd/before-restore").endswith(" done\n")
+    drive.must(lab, "restore", "--undo", "--confirm", lab.name)
+    assert {drive.get(node, "after") for node in lab.nodes} == {"the backup"}
+
+
+@pytest.mark.timeout(900)
+def test_killed_recover_is_finished_by_a_rerun(lab3: Lab) -> None:
+    """Lose two of three members, and kill `recover` halfway. The next run must complete it."""
+    lab = lab3
+    saved_cluster.restore(lab)
+    drive.put(lab.nodes[0], "after", "the backup")
+    others = lab.nodes[1:]
+    recover = ("recover", "--confirm", lab.name)
+    for _ in range(2):  # a recovery has one more step if it finds the record of an earlier one
+        each(others, lambda node: execute(node, drive.MAKE_BLANK))
+        drive.must(lab, *recover)
+    # Keep one kill point for each step. The hosts take turns: step 0 on n1, step 1 on n2, step 2 on n3, step 3 on n1, …
+    cut_by_step = {
+        cut.step: cut
+        for cut in kill_points(last_run(lab), "after")
+        if cut.host == lab.nodes[cut.number % 3].name
+    }
+    for step, cut in cut_by_step.items():
+        each(others, lambda node: execute(node, drive.MAKE_BLANK))
+        kill_at(lab, cut, *recover)
+        rerun = drive.run(lab, *recover)
+        # If the kill came after the recovery had finished, the rerun rightly refuses.
+        ended = (
+            FINISHED in step
+            and rerun.code == exit_codes.REFUSED
+            and "restore --from latest" in rerun.commands
+        )
+        assert ended or rerun.code == 0, (cut, rerun)
+        assert {drive.get(node, "after") for node in lab.nodes} == {"the backup"}, cut
+        invariants.assert_consistent(lab.nodes)
 
 
 def test_half_finished_restore_and_a_reboot_lose_no_write(lab3: Lab) -> None:
