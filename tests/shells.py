@@ -3,7 +3,7 @@
 A test with the mark `runs` starts scripts with `sh(…)`, as `LocalHost` does. If the mark names scripts, the test runs once
 for each shell, and fails unless the shell has run each of them. `tests/unit/scripts/test_folder.py` checks that every
 script is named by such a mark. The further tests of a script, whose mark names none, run under dash, the stricter shell.
-With `runs(bash=True)`, such a test runs under both.
+Under bash they count as `long`, unless the mark is `runs(bash=True)`.
 
 Under dash, a script that includes `lib/durable.sh` runs under strace, and the test fails if `tests/sync_order.py` finds a
 change that is synced too late.
@@ -38,9 +38,9 @@ def named_by(test: pytest.Item) -> list[str]:
     return [name for mark in test.iter_markers("runs") for name in mark.args]
 
 
-def shells_for(test: pytest.Item) -> list[str]:
+def shells_for(test: pytest.Item) -> list[object]:
     asks_for_bash = any(mark.args or mark.kwargs.get("bash") for mark in test.iter_markers("runs"))
-    return ["dash", "bash"] if asks_for_bash else ["dash"]
+    return ["dash", "bash" if asks_for_bash else pytest.param("bash", marks=pytest.mark.long)]
 
 
 def sh(script: str, *args: object, swapped: Mapping[str, object] | None = None) -> list[str]:

@@ -81,6 +81,7 @@ def part(name, others, draws=None):
 
 
 SWEEPS = {
+    "[bash": ALL,
     "test_endings.py": 4,
     "test_rebuild_endings.py": 3,
     "test_attached_endings.py": 2,
