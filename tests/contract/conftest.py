@@ -1,20 +1,26 @@
 """Fixtures for tests against a real sshd: a server, a fleet, and an OpenSSH without the tester's own config."""
 
+import os
 import shutil
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack
+from functools import cache, partial
 from pathlib import Path
 
 import pytest
 
 from etcdctl_remote.etcd.api import gateway
 from etcdctl_remote.etcd.api.gateway import Gateway
+from etcdctl_remote.remote import ssh_config as openssh_config
 from etcdctl_remote.remote.fleet import Fleet
+from etcdctl_remote.remote.ssh_config import ask_openssh
 from etcdctl_remote.remote.ssh_host import SshHost
 from tests.contract.connections import PATIENT, Connect, Start
 from tests.waiting import PATIENCE
 
 from .sshd import SSHD, Sshd, running
+
+_defaults_of_openssh = cache(ask_openssh)
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
@@ -39,7 +45,15 @@ def ssh_config(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     (folder / "ssh").chmod(0o755)
     monkeypatch.setenv("PATH", str(folder), prepend=":")
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
+    monkeypatch.setattr(openssh_config, "ask_openssh", partial(_ask_openssh, config, os.environ["PATH"]))
     return config
+
+
+def _ask_openssh(config: Path, path: str, host: str, user: str | None, port: int | None, *options: str):
+    """Spare most logins their `ssh -G`: without a configuration, its answers differ only in the given port."""
+    if config.read_text() or os.environ["PATH"] != path or not port:
+        return ask_openssh(host, user, port, *options)
+    return _defaults_of_openssh(host, user, None, *options) | {"port": [str(port)]}
 
 
 @pytest.fixture(autouse=True, scope="module")

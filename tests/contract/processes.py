@@ -3,10 +3,6 @@
 import os
 
 
-def all_pids() -> list[int]:
-    return [int(entry.name) for entry in os.scandir("/proc") if entry.name.isdigit()]
-
-
 def _read(pid: int, name: str) -> bytes:
     """Read a file of a process; empty once it is gone. Tests read these for all processes, and `Path` is slow."""
     try:
@@ -20,15 +16,15 @@ def command_line(pid: int) -> bytes:
     return _read(pid, "cmdline")
 
 
-def parent(pid: int) -> int:
-    """The parent of a process; 0 once it is gone."""
-    fields = _read(pid, "stat").rpartition(b")")[2].split()  # the file begins with `PID (NAME) STATE PARENT`
-    return int(fields[1]) if fields else 0
+def children(*parents: int) -> list[int]:
+    """The children of these processes, each of which must have a single thread."""
+    return [int(child) for pid in parents for child in _read(pid, f"task/{pid}/children").split()]
 
 
 def still_running(text: str) -> bool:
     """Whether any process on this machine has this text in its arguments."""
-    return any(text.encode() in command_line(pid) for pid in all_pids())
+    pids = (int(entry.name) for entry in os.scandir("/proc") if entry.name.isdigit())
+    return any(text.encode() in command_line(pid) for pid in pids)
 
 
 def long_sleep(number: int) -> str:

@@ -14,7 +14,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
-from tests.contract.processes import all_pids, command_line, parent
+from tests.contract.processes import children, command_line
 from tests.ports import free_port
 from tests.waiting import PATIENCE, until
 
@@ -32,6 +32,8 @@ UsePAM no
 PermitRootLogin yes
 PasswordAuthentication no
 KbdInteractiveAuthentication no
+# ssh would prefer this key exchange, which takes longer than all the rest of a login
+KexAlgorithms -sntrup761*
 # bash then leaves the tester's own .bashrc alone
 SetEnv SHLVL=5
 """
@@ -91,7 +93,8 @@ class Sshd:
         first = "\n".join(self.options)
         text = CONFIG.format(port=self.port, host_key=self.host_key, folder=self.folder)
         config.write_text(f"{first}\n{text}")
-        self.process = subprocess.Popen([SSHD, "-D", "-f", str(config), "-E", str(self.folder / "sshd.log")])
+        # With -r, sshd does not load itself anew for each connection. From 9.8 on, the flag has no effect.
+        self.process = subprocess.Popen([SSHD, "-D", "-r", "-f", config, "-E", self.folder / "sshd.log"])
         until(pid_file.exists, (self.folder / "sshd.log").read_text)
 
     def trust(self) -> None:
@@ -106,11 +109,8 @@ class Sshd:
 
     def _session_processes(self) -> list[int]:
         """The sessions, and the children to which they hand the connection of a user other than root."""
-        assert self.process is not None
-        parents = {pid: parent(pid) for pid in all_pids()}
-        sessions = [pid for pid in parents if parents[pid] == self.process.pid]
-        below = [pid for pid in parents if parents[pid] in sessions]
-        return sessions + [pid for pid in below if command_line(pid).startswith(b"sshd")]
+        sessions = self.sessions()
+        return sessions + [pid for pid in children(*sessions) if command_line(pid).startswith(b"sshd")]
 
     def signal_sessions(self, number: int) -> None:
         """Send a signal to every process that serves a connection. One may exit meanwhile."""
@@ -140,10 +140,6 @@ class Sshd:
         """A cluster whose nodes are all this server."""
         nodes = tuple(NodeSpec(name, "127.0.0.1", ssh=self.ssh(**overrides)) for name in names or ("n1",))
         return ClusterSpec("demo", Version(3, 6, 14), nodes, self.folder / "inventory.yaml")
-
-
-def children(*parents: int) -> list[int]:
-    return [pid for pid in all_pids() if parent(pid) in parents]
 
 
 def signal_all(pid: int, number: int) -> None:

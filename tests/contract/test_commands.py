@@ -234,7 +234,7 @@ def test_a_cut_link_ends_a_streamed_command(server: Sshd, host: SshHost) -> None
 
     with pytest.raises(ConnectionLost):
         host.stream(command(f"trap '' TERM; echo going; {long_sleep(5)}"), io.BytesIO(), cut, cut)
-    until(lambda: not is_sleeping(long_sleep(5)))
+    until(lambda: not is_sleeping(long_sleep(5)), pause=0.2)
 
 
 def test_a_stream_takes_input_of_any_size(host: SshHost) -> None:

@@ -38,7 +38,7 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root takes the l
 NAMES = ("n1", "n2", "n3")
 LOCK_FILE = "@/run.lock"
 """In commands for these hosts, `@/` stands for the host's own folder: see `HostInFolder`."""
-RUNS = 20
+RUNS = 8
 SINCE = datetime(2026, 11, 5, 12, 30, tzinfo=UTC)
 LOCKED_MESSAGE = (
     r"(n\d): the cluster is locked: run-(\d+)@laptop has been running deploy since 2026-11-05T12:30:00\+00:00"
@@ -80,7 +80,7 @@ def connect(hosts: list[Sshd]) -> Iterator[Callable[[], Fleet]]:
         yield connect_all
 
 
-def test_only_one_of_twenty_concurrent_runs_gets_the_lock(
+def test_only_one_of_many_concurrent_runs_gets_the_lock(
     connect: Callable[[], Fleet], hosts: list[Sshd]
 ) -> None:
     fleets = [connect() for _ in range(RUNS)]

@@ -5,10 +5,8 @@ import signal
 import socket
 import subprocess
 import sys
-import threading
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
@@ -87,15 +85,6 @@ def test_silent_hosts_are_waited_for_all_at_once(server: Sshd, monkeypatch: pyte
     assert sorted(messages[1:]) == sorted(f"{node.name} is unreachable" for node in nodes)
 
 
-def test_each_returns_results_in_order(server: Sshd, connect: Connect) -> None:
-    fleet = connect(server, "c", "a", "b")
-    outputs = fleet.each(lambda host: host.run(command('echo "$1"', host.name)).text)
-    assert list(outputs.items()) == [("c", "c\n"), ("a", "a\n"), ("b", "b\n")]
-    assert fleet.each(lambda host: host.name, hosts=["b"]) == {"b": "b"}
-    with pytest.raises(Failed, match="not connected to x"):
-        fleet.each(lambda host: host.name, hosts=["x"])
-
-
 def test_each_keeps_every_failure_and_finishes_the_others(server: Sshd, connect: Connect) -> None:
     fleet = connect(server, "n1", "n2", "n3")
     finished: list[str] = []
@@ -114,33 +103,6 @@ def test_each_keeps_every_failure_and_finishes_the_others(server: Sshd, connect:
 
     with pytest.raises(CommandFailed, match="n1: the step: exit 1"):
         fleet.each(lambda host: host.run(command("exit 1")), hosts=["n1"])
-
-
-def test_hosts_run_in_parallel(server: Sshd, connect: Connect, tmp_path: Path) -> None:
-    fleet = connect(server, *(f"n{number}" for number in range(6)))
-    # Each command waits until all six have begun.
-    meet = 'cd "$1" && : >"here.$2" && until [ "$(ls here.* | wc -l)" = 6 ]; do sleep 0.05; done'
-    exits = fleet.each(lambda host: host.run(command(meet, str(tmp_path), host.name)).exit)
-    assert exits == {f"n{number}": 0 for number in range(6)}
-
-
-def test_at_most_ten_hosts_run_at_a_time(server: Sshd, connect: Connect) -> None:
-    fleet = connect(server, *(f"n{number}" for number in range(14)))
-    running = 0
-    most = 0
-    lock = threading.Lock()
-
-    def work(host: Host) -> None:
-        nonlocal running, most
-        with lock:
-            running += 1
-            most = max(most, running)
-        host.run(command("sleep 0.1"))
-        with lock:
-            running -= 1
-
-    assert len(fleet.each(work)) == 14
-    assert most <= 10
 
 
 # Connects to three hosts, prints "going", and does one kind of work on each: see `WORKS`. The "local" work ignores
@@ -166,9 +128,8 @@ def local(host):
     fleet.stopping.wait()
     say(host, "stopping")
     time.sleep(600)
-data = b"x" * 100_000_000
 work = {"remote": lambda host: host.run(long), "local": local,
-        "sending": lambda host: host.run(long, data),
+        "sending": lambda host: host.run(long, bytes(100_000_000)),
         "streaming": lambda host: list(host.lines(long)), "done": lambda host: None}[work]
 try:
     fleet.each(work)
@@ -202,7 +163,7 @@ def test_ctrl_c_exits_130_without_waiting_for_running_work(server: Sshd, work: s
         if work == "local":
             assert running.stdout.readline() == "working\n"
         else:
-            until(lambda: is_sleeping(long_command(work)))
+            until(lambda: is_sleeping(long_command(work)), pause=0.1)
         running.send_signal(signal.SIGINT)
         _, errors = running.communicate(timeout=PATIENCE)
     assert running.returncode == exit_codes.INTERRUPTED

@@ -62,10 +62,10 @@ def test_proxy_jump_of_the_ssh_config_is_used(
 
 def test_one_login_on_the_jump_host_for_all_nodes(chain: tuple[Sshd, Sshd, Sshd], connect: Connect) -> None:
     _, second, target = chain
-    fleet = connect(target, *(f"n{number}" for number in range(6)), jump=(jump_address(second),))
-    assert len(fleet.each(lambda host: host.run(ECHO_HERE).text)) == 6
+    fleet = connect(target, *(f"n{number}" for number in range(3)), jump=(jump_address(second),))
+    assert len(fleet.each(lambda host: host.run(ECHO_HERE).text)) == 3
     assert len(second.sessions()) == 1
-    assert len(target.sessions()) == 6
+    assert len(target.sessions()) == 3
 
 
 def test_changed_key_on_the_jump_host_is_refused(

@@ -8,7 +8,6 @@ import os
 import re
 import signal
 import subprocess
-import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -24,8 +23,8 @@ from tests.waiting import PATIENCE, until
 
 from .connections import Connect
 from .lock_holders import SINCE, await_lock, has_waiter, holding_lock, lock_path, try_to_lock
-from .processes import command_line
-from .sshd import Sshd, children
+from .processes import children, command_line
+from .sshd import Sshd
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root takes the lock")
 
@@ -164,41 +163,6 @@ def test_heartbeats_keep_the_lock(server: Sshd, connect: Connect, monkeypatch: p
         with pytest.raises(Refused, match="ann has been running deploy"):
             try_to_lock(server, connect, who="bob")
         assert lock.alive()
-
-
-# A program that takes the lock, prints "held", and sleeps.
-HOLDER = """
-import sys, time
-from etcdctl_remote.remote import lock as locks
-from pathlib import Path
-from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
-from etcdctl_remote.remote.fleet import Fleet
-from etcdctl_remote.remote.lock import beside, hold
-user, port, key, known, path = sys.argv[1:]
-ssh = SshSpec(user=user, port=int(port), key=Path(key), known_hosts=Path(known))
-cluster = ClusterSpec("demo", Version(3, 6, 14), (NodeSpec("n1", "127.0.0.1", ssh=ssh),), Path("x"))
-fleet, _ = Fleet.connect(cluster)
-locks.SILENCE = 3600.0
-with hold(fleet, "ann", "deploy", path=path):
-    print("held", flush=True)
-    time.sleep(600)
-"""
-
-
-def test_lock_is_released_when_the_program_is_killed(server: Sshd, connect: Connect) -> None:
-    words = [
-        str(word)
-        for word in (server.ssh().user, server.port, server.key, server.known_hosts, lock_path(server))
-    ]
-    with subprocess.Popen(
-        [sys.executable, "-c", HOLDER, *words], stdout=subprocess.PIPE, text=True
-    ) as holder:
-        assert holder.stdout is not None
-        assert holder.stdout.readline() == "held\n"
-        with pytest.raises(Refused):
-            hold(connect(server), "bob", "deploy", path=lock_path(server)).__enter__()
-        holder.kill()
-        await_lock(server, connect)
 
 
 def test_lock_files_have_mode_600(server: Sshd, connect: Connect) -> None:

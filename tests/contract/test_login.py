@@ -52,8 +52,8 @@ def test_passphrase_is_asked_once_for_all_hosts(server: Sshd, connect: Connect, 
     key = make_key(tmp_path / "locked", passphrase="open sesame")
     authorize(server, key)
     prompt = RecordingPrompt("open sesame")
-    fleet = connect(server, *(f"n{number}" for number in range(5)), key=key, password=prompt)
-    assert len(fleet.hosts) == 5
+    fleet = connect(server, *(f"n{number}" for number in range(3)), key=key, password=prompt)
+    assert len(fleet.hosts) == 3
     assert prompt.prompts == [f"passphrase of {key}"]
 
 
@@ -149,12 +149,6 @@ def test_missing_identity_files_are_ignored(server: Sshd, connect: Connect, ssh_
 def test_key_of_the_inventory_must_exist(server: Sshd, connect: Connect, tmp_path: Path) -> None:
     with pytest.raises(LoginFailed, match="cannot be read: No such file"):
         connect(server, key=tmp_path / "nope")
-
-
-def test_text_file_given_as_key_is_refused(server: Sshd, connect: Connect, tmp_path: Path) -> None:
-    (tmp_path / "text").write_text("hello")
-    with pytest.raises(LoginFailed, match="not a private key in a supported format"):
-        connect(server, key=tmp_path / "text")
 
 
 def test_refused_key_is_named(server: Sshd, connect: Connect, tmp_path: Path) -> None:

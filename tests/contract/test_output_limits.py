@@ -24,7 +24,7 @@ from .sshd import Sshd
 
 MARK = f"endless-answer-{os.getpid()}"
 """A comment in each endless command, by which a test finds its process."""
-ENDLESS_SCRIPTS = ["cat /dev/zero", "cat /dev/zero >&2", "yes"]
+ENDLESS_SCRIPTS = ["cat /dev/zero", "cat /dev/zero >&2"]
 
 
 def endless(script: str) -> Command:
@@ -52,13 +52,14 @@ def test_stream_limits_the_line_length_but_not_the_total(host: SshHost) -> None:
 @pytest.mark.parametrize("script", ENDLESS_SCRIPTS)
 def test_endless_first_line_of_a_held_command_is_stopped(host: SshHost, script: str) -> None:
     """`hold` reads a command's first line, and leaves the command running."""
-    if script == "yes":  # its first line does end
-        held = host.hold(endless(script))
-        assert held.first_line == "y"
-        held.close()
-        return
     with pytest.raises(Failed, match="more than 16 MiB"):
         host.hold(endless(script))
+
+
+def test_a_held_command_may_print_without_end_after_its_first_line(host: SshHost) -> None:
+    held = host.hold(endless("yes"))
+    assert held.first_line == "y"
+    held.close()
 
 
 @contextmanager

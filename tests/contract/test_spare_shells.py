@@ -13,8 +13,8 @@ from etcdctl_remote.remote.host import Command
 from etcdctl_remote.remote.spare_shells import SPARES
 from etcdctl_remote.remote.ssh_host import SshHost
 from tests.contract.connections import Connect, Start
-from tests.contract.processes import command_line
-from tests.contract.sshd import Sshd, children, signal_all
+from tests.contract.processes import children, command_line
+from tests.contract.sshd import Sshd, signal_all
 from tests.waiting import until
 
 ECHO = Command('echo "$1"; cat', ("word",), root=False)

@@ -222,36 +222,14 @@ def test_password_is_in_no_argument_and_no_environment(
 
 def test_wrong_password_is_tried_once_in_all(hosts_with_sudo: HostsWithSudo, tmp_path: Path) -> None:
     """A mistyped password causes one failed login, not three on each host. It is recognised in any locale."""
-    from concurrent.futures import ThreadPoolExecutor
-
     prompt = RecordingPrompt("wrong")
-    hosts = hosts_with_sudo("password", "n1", "n2", "n3", password=prompt)
-
-    def attempt(host: Host) -> str:
-        with pytest.raises(LoginFailed) as caught:
-            host.run(CAT, b"data")
-        return str(caught.value)
-
-    with ThreadPoolExecutor(3) as pool:
-        messages = list(pool.map(attempt, hosts))
-    assert all("sudo rejected the password" in message for message in messages)
-    assert tries(tmp_path) == 1
-    assert len(prompt.prompts) == 1
-
-
-def test_wrong_password_is_reported_per_host_with_one_hint(
-    hosts_with_sudo: HostsWithSudo, tmp_path: Path
-) -> None:
-    hosts = {
-        host.name: host
-        for host in hosts_with_sudo("password", "n1", "n2", "n3", password=RecordingPrompt("wrong"))
-    }
+    hosts = {host.name: host for host in hosts_with_sudo("password", "n1", "n2", "n3", password=prompt)}
     with pytest.raises(Unreachable) as caught:
         Fleet(hosts).each(lambda host: host.run(CAT))
 
     messages = sorted(caught.value.hosts.values())
-    assert len(messages) == 3
-    assert tries(tmp_path) == 1
+    assert ["sudo rejected the password" in message for message in messages] == [True] * 3
+    assert (tries(tmp_path), len(prompt.prompts)) == (1, 1)
     (first_host,) = (host for host, message in caught.value.hosts.items() if "not tried here" not in message)
     # The host that tried the password has the shortest message, which sorts first.
     assert messages[1:] == [f"{messages[0]} on {first_host}, so it was not tried here"] * 2

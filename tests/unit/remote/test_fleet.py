@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 from types import SimpleNamespace
 
 import pytest
@@ -35,6 +36,31 @@ def test_results_keep_the_order_of_the_items() -> None:
         return item * 2
 
     assert list(fleet().spread({"c": 3, "a": 1}, work).items()) == [("c", 6), ("a", 2)]
+
+
+def hosts_named(*names: str) -> Fleet:
+    return Fleet({name: SimpleNamespace(name=name) for name in names})
+
+
+def test_each_works_on_all_hosts_or_on_the_named_ones() -> None:
+    hosts = hosts_named("c", "a", "b")
+    assert list(hosts.each(lambda host: host.name.upper()).items()) == [("c", "C"), ("a", "A"), ("b", "B")]
+    assert hosts.each(lambda host: host.name, hosts=["b"]) == {"b": "b"}
+    with pytest.raises(Failed, match="not connected to x"):
+        hosts.each(lambda host: host.name, hosts=["x"])
+
+
+def test_ten_hosts_work_at_a_time() -> None:
+    ten_at_once = threading.Barrier(10)
+    places = threading.Semaphore(10)
+
+    def work(host) -> None:
+        assert places.acquire(blocking=False), "an eleventh host has begun"
+        ten_at_once.wait(PATIENCE)
+        time.sleep(0.02)  # time for an eleventh to begin
+        places.release()
+
+    assert len(hosts_named(*map(str, range(20))).each(work)) == 20
 
 
 def test_failure_of_one_item_is_returned_beside_the_other_results() -> None:
