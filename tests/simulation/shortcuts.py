@@ -13,7 +13,6 @@ import pytest
 
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.engine.rollout import desired_state
-from etcdctl_remote.local import disk
 from etcdctl_remote.pki import reading
 
 UNREAD_FOLDERS = ("generations", "issued", "given", "left")
@@ -26,8 +25,6 @@ def take_shortcuts(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(reader, "parse", cache(reader.parse))
     monkeypatch.setattr(desired_state, "host_spec", _remember_specs(desired_state.host_spec))
     monkeypatch.setattr(reading, "load", _remember_stores(reading.load))
-    # Threads gain nothing for files in memory.
-    monkeypatch.setattr(disk, "in_parallel", lambda work, items, workers: list(map(work, items)))
 
 
 def _remember_specs(host_spec):

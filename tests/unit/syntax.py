@@ -38,12 +38,12 @@ def name_of(node):
 
 @cache
 def _nodes(tree):
-    """Do what `ast.walk` does, without its two generators for each node."""
+    """Do what `ast.walk` does, without its two generators for each node. `Load` and `Store` are left out."""
     nodes = [tree]
     for node in nodes:  # the list grows during the loop
         for field in node._fields:
             value = getattr(node, field)
-            if isinstance(value, ast.AST):
+            if field != "ctx" and isinstance(value, ast.AST):
                 nodes.append(value)
             elif isinstance(value, list):
                 nodes += [item for item in value if isinstance(item, ast.AST)]

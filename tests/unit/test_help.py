@@ -46,9 +46,10 @@ def test_a_task_shows_its_flags(program, tmp_path):
     assert "--to VERSION" in flags
 
 
-def test_a_repeatable_flag_shows_that_it_takes_a_value(tmp_path):
+def test_a_repeatable_flag_shows_that_it_takes_a_value(capsys):
     """Otherwise it looks like a switch."""
-    assert "--node NAME" in run("restart", "--help", folder=tmp_path).stdout
+    print_task("etcdctl-remote", "restart")
+    assert "--node NAME" in capsys.readouterr().out
 
 
 def test_invoke_lists_the_tasks_of_one_namespace(tmp_path):

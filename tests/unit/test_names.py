@@ -4,7 +4,7 @@ import ast
 from collections import Counter
 from pathlib import Path
 
-from tests.unit.syntax import tree_of
+from tests.unit.syntax import find_all, tree_of
 
 ROOT = Path(__file__).resolve().parents[2]
 PACKAGE = ROOT / "etcdctl_remote"
@@ -22,8 +22,7 @@ def test_no_two_public_classes_have_the_same_name():
 
 def test_no_string_hides_a_meaning_in_its_class():
     """Any f-string or `join` loses that meaning. What code decides by belongs in a field."""
-    nodes = (node for path in MODULES for node in ast.walk(tree_of(path.read_text("utf-8"))))
-    classes = (node for node in nodes if isinstance(node, ast.ClassDef))
+    classes = (node for path in MODULES for node in find_all(tree_of(path.read_text("utf-8")), ast.ClassDef))
     strings = {node.name for node in classes if "str" in map(ast.unparse, node.bases)}
     assert strings == {"Coded"}
 

@@ -158,7 +158,8 @@ def read_facts(folder: Path) -> facts.Facts:
     spec = replace(cluster(), paths=replace(cluster().paths, bin=str(folder), data="/nowhere/a"))
     command = facts_command.command(spec)
     args = tuple(str(folder / "etcd.service") if arg == Layout.UNIT else arg for arg in command.args)
-    words = sh(command.script, *args, swapped=NO_OTHER_PROCESSES)
+    only_these_parts = {"\ndescribe_programs\n": "\ndescribe_foreign_files; describe_data; exit\n"}
+    words = sh(command.script, *args, swapped=NO_OTHER_PROCESSES | only_these_parts)
     process = subprocess.run(words, capture_output=True, env=ENVIRONMENT, check=True)
     return facts.read(spec, "n1", process.stdout.decode())
 

@@ -49,7 +49,8 @@ def test_the_probe_writes_measures_and_removes(tmp_path: Path) -> None:
 
 
 @runs("preflight/fsync", "preflight/fsync.owner")
-def test_a_directory_of_data_is_never_written_to(tmp_path: Path) -> None:
+def test_a_directory_of_data_is_never_written_to(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("etcdctl_remote.engine.preflight.fsync.WRITES", 2)  # each one starts three processes
     data = tmp_path / "etcd"
     data.mkdir()
     # Even a file that is created and removed again would change the directory's mtime.

@@ -11,7 +11,7 @@ import pytest
 from etcdctl_remote.engine.preflight.facts_command import command
 from etcdctl_remote.engine.preflight.needrestart import EXEMPT_ETCD, restarts_etcd
 from etcdctl_remote.scripts import sections
-from tests.shells import NO_OTHER_PROCESSES, runs, sh
+from tests.shells import runs, sh
 
 from .host_facts import cluster
 
@@ -31,7 +31,7 @@ def restarts(folder, hook, settings, *, installed=True):
     (folder / "needrestart.conf").write_text("#$nrconf{restart} = 'i';\n#$nrconf{defno} = 1;\n")
     (folder / "conf.d/mine.conf").write_text(f"{settings}\n")
     swapped = {
-        **NO_OTHER_PROCESSES,
+        "\nask_systemd 2>/dev/null\nbasics\n": "\ndescribe_needrestart; exit\n",  # only this part of the script
         # Any program that exists can stand in for the installed needrestart.
         "/usr/lib/needrestart/apt-pinvoke": "/bin/sh" if installed else folder / "removed",
         "/etc/apt/apt.conf.d": folder / "hooks",

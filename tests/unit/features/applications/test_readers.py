@@ -1,16 +1,17 @@
-"""What Patroni's and the API server's settings say about etcd. The files are real, and read by the real scripts."""
+"""What Patroni's and the API server's settings say about etcd. But for `OneFile`, the real scripts read real files."""
 
 import json
 import os
 import subprocess
 import sys
 import traceback
+from dataclasses import dataclass
 
 import pytest
 
 from etcdctl_remote.features.applications import api_server, patroni
 from etcdctl_remote.features.applications.client_port import Api
-from etcdctl_remote.features.applications.files import ApplicationFiles
+from etcdctl_remote.features.applications.files import ApplicationFile, ApplicationFiles, PathKind
 from etcdctl_remote.features.applications.programs import FileView, FoundProgram, ProgramState
 from etcdctl_remote.features.applications.settings import BadSettings, NotJudged
 from etcdctl_remote.features.applications.tls_files import read_tls_files
@@ -33,9 +34,23 @@ def files_of(folder, *arguments, host=None, environment=None, **program_fields):
     return ApplicationFiles(host or LocalHost("db1"), program)
 
 
+@dataclass(frozen=True)
+class OneFile(ApplicationFiles):
+    """A program's only file. The tests of its content need no script to find and read it."""
+
+    content: bytes
+
+    def look(self, *paths):
+        return dict.fromkeys(paths, ApplicationFile(PathKind.FILE))
+
+    def settings_texts(self, paths):
+        return dict.fromkeys(paths, self.content)
+
+
 def read_patroni(folder, text, **environment):
-    (folder / "p.yml").write_bytes(text if isinstance(text, bytes) else text.encode())
-    (settings,) = patroni.read(files_of(folder, "p.yml", environment=environment))
+    files = files_of(folder, "p.yml", environment=environment)
+    content = text if isinstance(text, bytes) else text.encode()
+    (settings,) = patroni.read(OneFile(files.host, files.program, content))
     return settings
 
 
@@ -228,7 +243,6 @@ def test_a_url_replaces_the_login_and_no_password_is_kept(tmp_path):
         ("etcd3: {host: a, protocol: tls}", "neither http nor https"),
         ("etcd3: [a]", "no endpoint"),
         ("bootstrap: {etcd3: {host: a}}", "no section etcd3:"),
-        ("", "no section etcd3:"),
     ],
 )
 def test_bad_settings_are_named_without_their_text(tmp_path, text, words):
@@ -276,6 +290,12 @@ def test_a_missing_file_is_a_mistake_unless_patroni_was_never_set_up(tmp_path):
         patroni.read(files_of(tmp_path, "p.yml", state=ProgramState.FAILED))
     with pytest.raises(NotJudged):
         patroni.read(files_of(tmp_path, "p.yml", state=ProgramState.ENABLED))
+
+
+def test_an_empty_file_has_no_section(tmp_path):
+    (tmp_path / "p.yml").touch()
+    with pytest.raises(BadSettings, match="no section etcd3:"):
+        patroni.read(files_of(tmp_path, "p.yml"))
 
 
 @pytest.mark.parametrize(

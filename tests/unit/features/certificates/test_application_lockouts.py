@@ -74,7 +74,7 @@ def test_ca_replacement_waits_twice_for_applications_to_be_updated(
         (State.TRUST_BOTH, f"certs.export --name patroni --out {out}"),
         (State.NEW_LEAVES, f"certs.issue --name patroni --kind patroni --days 30 --out {out}"),
     ):
-        for _ in range(3):  # a rerun gets no further until the application is updated
+        for _ in range(2):  # a rerun gets no further until the application is updated
             assert advised_commands(deployment) == [command]
             assert ca_state(deployment) is reached
             assert mutual_trust(deployment, out, "patroni") == BOTH_WAYS

@@ -33,8 +33,7 @@ def step_types(plan: object) -> list[str]:
     return [type(step).__name__ for stage in plan.stages for step in stage.steps]  # type: ignore[attr-defined]
 
 
-@pytest.mark.parametrize("pki", ["", "peer_ca: same"])
-@pytest.mark.parametrize("task", ["rotate", "replace_ca"])
+@pytest.mark.parametrize(("task", "pki"), [("rotate", "peer_ca: same"), ("replace_ca", "")])
 def test_expired_ca_is_replaced_and_all_members_restart_together(
     make_deployment: DeploymentFactory, task: str, pki: str
 ) -> None:
@@ -181,8 +180,7 @@ def test_an_edit_of_a_flag_is_refused_before_any_change(make_deployment, edit, s
     assert (deployment.stored_certificates.state_when_read, deployment.world.done) == (store_before, [])
 
 
-@pytest.mark.parametrize("stopped", [False, True], ids=["running", "stopped"])
-@pytest.mark.parametrize("key", ["address", "advertise"])
+@pytest.mark.parametrize(("key", "stopped"), [("address", True), ("advertise", False)])
 def test_another_address_of_one_node_is_refused_before_any_change(make_deployment, key, stopped):
     """The other members know it by its old address, and the new certificate would not have that one."""
     deployment = expired_deployment(make_deployment)

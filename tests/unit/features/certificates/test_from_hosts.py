@@ -55,7 +55,7 @@ def lose_and_rebuild_store(deployment: Deployment, *nodes: str) -> None:
 
 
 @pytest.mark.parametrize("pki", ["", "peer_ca: same"])
-def test_store_is_rebuilt_from_hosts_without_the_ca_keys(
+def test_store_is_rebuilt_without_the_ca_keys_and_then_gets_new_cas(
     make_deployment: DeploymentFactory, pki: str
 ) -> None:
     deployment = make_deployment(pki=pki)
@@ -69,16 +69,8 @@ def test_store_is_rebuilt_from_hosts_without_the_ca_keys(
     with pytest.raises(Refused, match=r"ca.key is missing") as caught:
         deployment.rotate(FORCED)
     assert "`rotate-certs --ca`" in caught.value.hint
-    deployment.assert_converged()
 
-
-@pytest.mark.parametrize("pki", ["", "peer_ca: same"])
-def test_cas_with_lost_keys_are_replaced_without_an_outage(
-    make_deployment: DeploymentFactory, pki: str
-) -> None:
-    deployment = make_deployment(pki=pki)
-    lose_and_rebuild_store(deployment)
-    assert deployment.replace_ca(pause="before-drop", confirm="demo", allow="locks-out")
+    # The advised replacement needs no outage.
     assert deployment.replace_ca(confirm="demo", allow="locks-out")
     assert deployment.rotate(FORCED)
     deployment.assert_converged()

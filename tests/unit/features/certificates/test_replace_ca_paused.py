@@ -26,9 +26,13 @@ def test_a_pause_is_kept_and_a_later_run_finishes(
 ) -> None:
     deployment = make_deployment()
     starts_before = deployment.starts()
+    old_client = deployment.stored_certificates.client("n1").certificate_pem.decode()
+
+    def accept_old_client() -> set[bool]:
+        return {deployment.world.dial(f"10.0.0.{n}", 2379, old_client).accepted for n in (1, 2, 3)}
 
     deployment.replace_ca(pause=pause)
-    assert ca_state(deployment) is stopped
+    assert (ca_state(deployment), accept_old_client()) == (stopped, {True})
     assert deployment.messages[-1].startswith("paused after ")
     assert "no longer trusted" not in "".join(deployment.shown[-1].note_texts), (
         "the plan ends where the run does"
@@ -46,7 +50,7 @@ def test_a_pause_is_kept_and_a_later_run_finishes(
 
     # A run without `pause` finishes the replacement. Members restart a second time, for state 3.
     deployment.replace_ca()
-    assert ca_state(deployment) is None
+    assert (ca_state(deployment), accept_old_client()) == (None, {False})
     assert restarts_since(deployment, starts_before) == dict.fromkeys(starts_before, 2)
     deployment.assert_never_disrupted()
     deployment.assert_converged()
@@ -61,17 +65,6 @@ def test_pause_at_a_point_already_passed_is_a_usage_error(make_deployment: Deplo
     ):
         deployment.replace_ca(pause="before-leaves")
     assert deployment.stored_certificates.state_when_read == store_before
-
-
-def test_old_client_certificate_is_accepted_until_the_old_ca_is_dropped(
-    make_deployment: DeploymentFactory,
-) -> None:
-    deployment = make_deployment()
-    old = deployment.stored_certificates.client("n1").certificate_pem.decode()
-    for pause, accepted in (("before-leaves", True), ("before-drop", True), ("", False)):
-        deployment.replace_ca(pause=pause)
-        # Connect to the client port of each member with the old certificate.
-        assert {deployment.world.dial(f"10.0.0.{n}", 2379, old).accepted for n in (1, 2, 3)} == {accepted}
 
 
 @pytest.mark.parametrize("pause", ["before-leaves", "before-drop"])

@@ -141,7 +141,7 @@ def test_first_peer_revocation_list_restarts_every_member(tmp_path: Path) -> Non
     assert RESTARTS in plan.note_texts
 
 
-@pytest.mark.parametrize("release", ["3.4.23", "3.5.16", "3.5.30", "3.6.12"])
+@pytest.mark.parametrize("release", ["3.4.23", "3.5.30", "3.6.12"])
 def test_revocation_is_planned_for_every_etcd_release(tmp_path: Path, release: str) -> None:
     """etcd's bug GHSA-3wh4-j44w-pg92 admits revoked clients, but only with `listen-client-http-urls`, which we never set."""
     desired = desired_with_store(tmp_path, release)

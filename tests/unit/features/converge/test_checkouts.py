@@ -87,13 +87,14 @@ def test_a_killed_move_of_all_members_continues_from_a_new_checkout(site, step):
     assert versions(site) == dict.fromkeys(["n4", "n5", "n6"], NEW)
 
 
-def test_a_single_member_vouches_for_the_store_while_it_grows(tmp_path, monkeypatch):
-    site = deployed_site(tmp_path, monkeypatch, size=1, rolling=True)
+def test_a_single_member_vouches_for_the_store_and_grows_before_it_restarts(tmp_path, monkeypatch):
+    site = deployed_site(tmp_path, monkeypatch, size=1, version=OLD, rolling=True)
     share(site)
     add(site, "n2", "n3")
+    site.edit(OLD, NEW)
     check_out(site)
-    deploy(site)
-    assert site.world.listed() == {"n1", "n2", "n3"}
+    deploy(site)  # `-y` would not accept an outage
+    assert versions(site) == dict.fromkeys(NODES, NEW)
 
 
 def test_a_store_that_may_be_thrown_away_is_not_renewed(site, monkeypatch):
@@ -152,4 +153,4 @@ def test_the_default_of_init_can_be_chosen(site, line):
 
 def test_an_edit_of_the_default_is_a_choice(site):
     site.edit(f'version: "{OLD}"', f'version: "{NEW}"  {DEFAULT_VERSION.format(OLD)}')
-    deploy(site)
+    assert site.run_as_script("deploy -n -o json").json()["allow"] == []

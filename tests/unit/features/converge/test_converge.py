@@ -73,27 +73,12 @@ def test_a_single_member_moves_to_another_host_and_its_clients_follow_first(tmp_
     assert place(done, "reload patroni") < place(done, "remove n1 ")
 
 
-def test_one_member_grows_to_three_before_it_restarts(tmp_path, monkeypatch):
-    site = deployed_site(tmp_path, monkeypatch, size=1, version=OLD, rolling=True)
-    add(site, "n2", "n3")
-    site.edit(OLD, NEW)
-    deploy(site)  # `-y` would not accept an outage
-    assert versions(site) == dict.fromkeys(["n1", "n2", "n3"], NEW)
-
-
 def test_the_risk_of_a_later_removal_is_shown_before_the_first(tmp_path, monkeypatch):
     site = deployed_site(tmp_path, monkeypatch, size=4, rolling=True)
     retire(site, "n3", "n4")
     assert "--confirm demo" in refusal(site, code=2)
     deploy(site, "--confirm demo")
     assert site.world.listed() == {"n1", "n2"}
-
-
-def test_an_intermediate_version_is_not_written_into_the_inventory(tmp_path, monkeypatch):
-    site = deployed_site(tmp_path, monkeypatch, version="3.5.21", rolling=True)
-    site.edit("3.5.21", NEW)
-    _, done = deploy(site)
-    assert done.count("n1: restart etcd") == 2
 
 
 def test_auth_is_turned_on_after_the_upgrade(tmp_path, monkeypatch):
@@ -185,12 +170,15 @@ def test_due_certificates_are_renewed_without_a_restart(site, monkeypatch):
     assert "no node's certificate is due" in site.must("rotate-certs").err
 
 
-def test_due_certificates_are_counted_beside_an_upgrade(site, monkeypatch):
+def test_an_upgrade_by_two_releases_with_due_certificates_is_one_plan(tmp_path, monkeypatch):
+    """The intermediate version is not written into the inventory, as `deploy` asserts."""
+    site = deployed_site(tmp_path, monkeypatch, version="3.5.21", rolling=True)
     make_due(monkeypatch)
     site.edit("nodes:", "pki: {leaf_days: 730}\nnodes:")
-    site.edit(OLD, NEW)
-    plan, _ = deploy(site)
-    assert plan.splitlines()[0] == f"deploy demo: etcd {OLD} → {NEW}, 9 certificates due"
+    site.edit("3.5.21", NEW)
+    plan, done = deploy(site)
+    assert plan.splitlines()[0] == f"deploy demo: etcd 3.5.21 → {NEW}, 9 certificates due"
+    assert done.count("n1: restart etcd") == 2
 
 
 @pytest.mark.parametrize("obstacle", ["key", "read-only"])

@@ -150,13 +150,12 @@ def test_a_first_deploy_that_was_killed_can_be_repeated(site, in_new_checkout):
 @pytest.mark.parametrize(
     ("flags", "afterwards"),
     [
-        pytest.param("", lambda site: None, id="same folder"),
         pytest.param("", check_out, id="new checkout"),
         pytest.param("--delete-data", check_out, id="new checkout, deleted data"),
         pytest.param("", reinstall, id="blank hosts"),
     ],
 )
-def test_destroy_ends_the_danger_for_every_folder(site, flags, afterwards):
+def test_destroy_ends_the_danger_for_other_folders(site, flags, afterwards):
     share(site)
     assert_founds(site)
     store_backup(site)

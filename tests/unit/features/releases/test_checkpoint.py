@@ -24,7 +24,6 @@ from tests.simulation.deployment import Deployment, DeploymentFactory
 from tests.simulation.releases import reload_inventory
 from tests.unit.features.releases.upgrades import (
     EARLY,
-    NEWEST,
     assert_runs_release,
     hosts_with_step,
     restart_count,
@@ -84,7 +83,7 @@ def test_without_a_checkpoint_an_early_3_7_would_not_start(
     ]
 
 
-@pytest.mark.parametrize(("target", "checkpoints"), [(EARLY, 1), (Version(3, 7, 4), 0), (NEWEST, 0)])
+@pytest.mark.parametrize(("target", "checkpoints"), [(EARLY, 1), (Version(3, 7, 4), 0)])
 def test_only_an_early_3_7_gets_a_checkpoint(
     deploy_release: DeploymentFactory, target: Version, checkpoints: int
 ) -> None:

@@ -161,8 +161,10 @@ def test_member_that_fails_with_both_releases_keeps_the_new_release(
     assert set(world.releases.runs.values()) == {NEW}
 
 
-@pytest.mark.parametrize(("size", "node"), [(2, "n2"), (3, "n2"), (3, "n1")])
-@pytest.mark.parametrize(("start", "older"), [("3.7.5", NEW), ("3.6.18", OLD)])
+@pytest.mark.parametrize(
+    ("start", "older", "size", "node"),
+    [("3.7.5", NEW, 2, "n2"), ("3.7.5", NEW, 3, "n1"), ("3.6.18", OLD, 3, "n2"), ("3.6.18", OLD, 3, "n1")],
+)
 def test_rerun_of_a_killed_downgrade_rolls_back_the_failed_member(
     deploy_release: DeploymentFactory, size: int, node: str, start: str, older: Version
 ) -> None:

@@ -4,6 +4,7 @@ A site has no index. So the search asks for the SHA256SUMS of each next patch, a
 Of each minor version, it reports only the newest patch.
 """
 
+import os
 import socket
 from collections.abc import Iterator
 from dataclasses import replace
@@ -26,7 +27,8 @@ def no_proxy(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture
-def site() -> Iterator[Mirror]:
+def site(monkeypatch: pytest.MonkeyPatch) -> Iterator[Mirror]:
+    monkeypatch.setenv("SSL_CERT_FILE", os.devnull)  # each request would parse all of the system's roots
     mirror = Mirror()
     server = serve(mirror)
     yield mirror

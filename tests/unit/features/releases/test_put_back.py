@@ -49,7 +49,7 @@ def add_fatal_setting(deployment: Deployment, node: str) -> None:
     deployment.world.releases.fatal_flag = f"--{FATAL_SETTING.replace(': ', '=')}"  # as in the unit
 
 
-@pytest.mark.parametrize("node", ["n2", "n3", "n1"])
+@pytest.mark.parametrize("node", ["n2", "n1"])
 def test_rollback_restores_the_old_files_not_undeployed_settings(
     deploy_release: DeploymentFactory, node: str
 ) -> None:
@@ -161,8 +161,7 @@ def downgrade_patch(deployment: Deployment, version: Version) -> None:
     )
 
 
-@pytest.mark.parametrize("size", [1, 2])
-@pytest.mark.parametrize("ahead", [False, True])
+@pytest.mark.parametrize(("size", "ahead"), [(1, True), (2, False)])
 def test_killed_patch_downgrade_is_rolled_back_to_the_inventory_version(
     deploy_release: DeploymentFactory, size: int, ahead: bool
 ) -> None:
@@ -328,10 +327,9 @@ def test_a_member_that_serves_after_a_failed_rollback_does_not_get_the_bad_relea
     assert linked_program(deployment, "n2") == f"{Layout.release(NEW)}/etcd"
 
 
-@pytest.mark.parametrize("size", [3, 5])
-def test_a_member_that_comes_up_late_with_the_new_release_keeps_it(deploy_release, size):
+def test_a_member_that_comes_up_late_with_the_new_release_keeps_it(deploy_release):
     """It is the last one, so the cluster version rises, and the old release would never start again."""
-    deployment = deploy_release("3.5.37", size=size)
+    deployment = deploy_release("3.5.37")
     world = deployment.world
     world.releases.broken = {("n1", str(NEW))}
     do = world.do

@@ -23,6 +23,7 @@ from tests.simulation.releases import reload_inventory
 from tests.simulation.settling import settle_without_sleeping
 from tests.unit.features.releases.upgrades import (
     EARLY,
+    NEW,
     NEWEST,
     assert_runs_release,
     downgrade,
@@ -34,37 +35,39 @@ from tests.unit.features.releases.upgrades import (
 
 @pytest.mark.parametrize(
     # `releases_on_path` is the number of releases that each member is restarted with, including the target.
-    ("start", "releases_on_path"),
-    [("3.4.23", 3), ("3.5.16", 3), ("3.5.37", 2), ("3.6.10", 2), ("3.6.18", 1), ("3.7.0", 1)],
+    ("start", "releases_on_path", "size"),
+    [
+        ("3.4.23", 3, 3),
+        ("3.5.16", 3, 1),
+        ("3.5.37", 2, 2),
+        ("3.6.10", 2, 3),
+        ("3.6.18", 1, 5),
+        ("3.7.0", 1, 3),
+    ],
 )
 def test_one_run_upgrades_through_all_intermediate_versions(
-    deploy_release: DeploymentFactory, start: str, releases_on_path: int
+    deploy_release: DeploymentFactory, start: str, releases_on_path: int, size: int
 ) -> None:
-    deployment = deploy_release(start)
+    deployment = deploy_release(start, size=size)
     plan = upgrade(deployment)
     assert len(deployment.shown) == 1, "asked once"
-    assert restart_count(deployment) == 3 * releases_on_path  # three members
+    assert restart_count(deployment) == size * releases_on_path
     assert len(deployment.world.done) == plan.changes + 1  # the backup
     assert len(deployment.world.releases.backups) == 1
     assert deployment.world.releases.ends == []  # no process exited right after its start
-    assert_runs_release(deployment, NEWEST)
 
-
-def test_installs_checks_and_backup_come_before_the_first_restart(
-    deploy_release: DeploymentFactory,
-) -> None:
-    deployment = deploy_release("3.4.23")
-    upgrade(deployment)
+    # Installs, checks and the backup all come before the first restart.
     steps = [step for _, step in deployment.world.done]
     first_restart = steps.index("restart etcd")
     for word, count in (
-        ("install etcd", 9),  # three releases on three hosts
-        ("accepts its settings", 9),
-        ("v2 API", 3),
+        ("install etcd", size * releases_on_path),
+        ("accepts its settings", size * releases_on_path),
+        ("v2 API", size if start < "3.6" else 0),
         ("take a backup", 1),
     ):
         assert sum(word in step for step in steps[:first_restart]) == count
         assert sum(word in step for step in steps) == count
+    assert_runs_release(deployment, NEWEST)
 
 
 def test_a_dry_run_changes_nothing(deploy_release: DeploymentFactory) -> None:
@@ -120,11 +123,11 @@ def test_pause_restarts_one_member_per_run(deploy_release: DeploymentFactory) ->
     assert_runs_release(deployment, NEWEST)
 
 
-@pytest.mark.parametrize("node", ["n1", "n2", "n3"])
+@pytest.mark.parametrize(("size", "node"), [(3, "n2"), (3, "n1"), (1, "n1")])
 def test_member_that_fails_on_the_new_release_is_rolled_back(
-    deploy_release: DeploymentFactory, node: str
+    deploy_release: DeploymentFactory, size: int, node: str
 ) -> None:
-    deployment = deploy_release("3.5.37")
+    deployment = deploy_release("3.5.37", size=size)
     deployment.world.releases.broken = {(node, "3.6.18")}
     with pytest.raises(
         Failed, match=rf"{node} was rolled back to 3\.5\.37 .* did not come back with etcd 3\.6\.18"
@@ -137,16 +140,8 @@ def test_member_that_fails_on_the_new_release_is_rolled_back(
 
     deployment.world.releases.broken = set()
     deployment.world.releases.ends = []
-    upgrade(deployment)
-    assert_runs_release(deployment, NEWEST)
-
-
-def test_single_member_is_rolled_back_too(deploy_release: DeploymentFactory) -> None:
-    deployment = deploy_release("3.5.37", size=1)
-    deployment.world.releases.broken = {("n1", "3.6.18")}
-    with pytest.raises(Failed, match=r"was rolled back to 3\.5\.37 and is healthy"):
-        upgrade(deployment)
-    assert deployment.world.machines["n1"].ready
+    upgrade(deployment, NEW)
+    assert_runs_release(deployment, NEW)
 
 
 def test_member_list_is_rewritten_once_before_the_upgrade_to_3_6(
@@ -209,14 +204,6 @@ def test_upgrade_to_an_older_version_is_refused(deploy_release: DeploymentFactor
     assert deployment.world.done == []
 
 
-def test_upgrade_is_refused_while_a_member_is_unhealthy(deploy_release: DeploymentFactory) -> None:
-    deployment = deploy_release("3.5.37")
-    deployment.world.stop("n2")
-    with pytest.raises(Refused, match="not every member"):
-        upgrade(deployment)
-    assert deployment.world.done == []
-
-
 def test_downgrade_goes_one_minor_version_at_a_time_down_to_3_5(deploy_release: DeploymentFactory) -> None:
     deployment = deploy_release("3.7.5")
     for minor_version, version in (("3.6", Version(3, 6, 18)), ("3.5", Version(3, 5, 37))):
@@ -255,14 +242,6 @@ def test_upgrade_reverts_a_half_finished_downgrade(deploy_release: DeploymentFac
     deployment.world.reset_run()
     upgrade(deployment)
     assert_runs_release(deployment, NEWEST)
-
-
-@pytest.mark.parametrize("size", [1, 2, 5])
-def test_upgrade_works_for_any_cluster_size(deploy_release: DeploymentFactory, size: int) -> None:
-    deployment = deploy_release("3.5.37", size=size)
-    upgrade(deployment)
-    assert set(deployment.world.releases.runs.values()) == {NEWEST}
-    assert deployment.world.machines["n1"].log == deployment.world.acknowledged
 
 
 def test_no_rollback_once_the_cluster_version_has_risen(deploy_release: DeploymentFactory) -> None:

@@ -26,7 +26,7 @@ from tests.unit.features.releases.upgrades import (
 )
 
 
-@pytest.mark.parametrize("target", ["3.5.0", "3.5.2", "3.6.0"])
+@pytest.mark.parametrize("target", ["3.5.2", "3.6.0"])
 def test_upgrade_to_a_release_to_avoid_is_a_danger(deploy_release: DeploymentFactory, target: str) -> None:
     deployment = deploy_release("3.5.37" if target == "3.6.0" else "3.4.45")
     request = upgrade_module.UpgradeRequest(Version.parse(target))

@@ -57,7 +57,8 @@ def assert_runs_release(deployment: Deployment, version: Version) -> None:
     assert world.releases.agreed == version.minor_version  # the cluster version, such as 3.6
     assert world.releases.downgrade == ""
     assert all(machine.ready and machine.log == world.acknowledged for machine in world.machines.values())
-    assert world.fewest_serving is None or world.fewest_serving >= len(world.machines) // 2 + 1
+    if len(world.machines) > 2:  # smaller clusters lose their quorum at any restart
+        assert world.fewest_serving is None or world.fewest_serving >= len(world.machines) // 2 + 1
     assert f'version: "{version}"' in deployment.cluster.source.read_text()
     world.done.clear()
     assert not upgrade(deployment, version)

@@ -9,6 +9,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.plan.steps.restore import Places, PrepareData, PutBack, SwapData
 from tests.simulation.fake_hosts import LocalHost
@@ -171,6 +173,8 @@ class Disks:
         return False
 
 
+only_apart = pytest.mark.parametrize("make_disks", ["apart"], indirect=True)
+"""For a test that treats the log like the data. With a separate disk, it covers both directories."""
 MakeDisks = Callable[[], Disks]
 
 

@@ -23,7 +23,7 @@ from etcdctl_remote.plan.steps.restore import PrepareData
 from etcdctl_remote.remote import compression
 from tests.shells import runs
 from tests.simulation.fake_hosts import CannedHost
-from tests.unit.plan.steps.restore_disks import ETCD, LATER_STAMP, RESTORED, Disks, MakeDisks
+from tests.unit.plan.steps.restore_disks import ETCD, LATER_STAMP, RESTORED, Disks, MakeDisks, only_apart
 from tests.unit.plan.steps.stub_hosts import ignore_progress
 
 KILL_POINTS = [("before", "mv"), ("after", "mv")]
@@ -124,7 +124,7 @@ def test_restore_after_a_killed_undo_keeps_the_original_data(make_disks: MakeDis
         disks.undo(f"{LATER_STAMP}-undone-again")
 
 
-@pytest.mark.parametrize("make_disks", ["apart"], indirect=True)
+@only_apart
 @pytest.mark.parametrize("lost", ["data/member", "log/wal"])
 def test_restore_and_undo_work_if_the_data_or_wal_disk_was_lost(make_disks: MakeDisks, lost: str) -> None:
     disks = make_disks()
@@ -155,6 +155,7 @@ def test_killed_preparation_leaves_the_data_and_is_redone_cleanly(make_disks: Ma
     assert sorted(path.name for path in disks.data.iterdir()) == ["etcdctl-remote.restored", "member"]
 
 
+@only_apart
 def test_data_that_was_restored_by_hand_stays_through_a_restore_and_its_undo(make_disks: MakeDisks) -> None:
     disks = make_disks()
     theirs = [
@@ -195,6 +196,7 @@ def test_bad_snapshot_or_full_disk_is_refused_and_changes_nothing(make_disks: Ma
 
 
 @runs()
+@only_apart
 def test_killed_restore_tool_is_reported_by_its_signal(make_disks: MakeDisks) -> None:
     disks = make_disks()
     disks.create_member("before")
@@ -224,6 +226,7 @@ def send_for_drill(host: Any, snapshot: Path) -> None:
         drill_on_node(host, "/opt/etcd", snapshot)
 
 
+@only_apart
 def test_data_is_not_swapped_while_etcd_runs_or_nothing_is_prepared(make_disks: MakeDisks) -> None:
     disks = make_disks()
     disks.create_member("before")

@@ -13,7 +13,15 @@ import pytest
 from etcdctl_remote.remote.host import Command
 from tests.shells import runs
 from tests.unit.plan.released_scripts import PREPARE, SWAP
-from tests.unit.plan.steps.restore_disks import ETCD, FIRST_STAMP, LATER_STAMP, RESTORED, Disks, MakeDisks
+from tests.unit.plan.steps.restore_disks import (
+    ETCD,
+    FIRST_STAMP,
+    LATER_STAMP,
+    RESTORED,
+    Disks,
+    MakeDisks,
+    only_apart,
+)
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="has files of two users, so it runs as root only")
 
@@ -40,6 +48,7 @@ def test_root_owned_data_can_be_swapped_and_put_back(make_disks: MakeDisks) -> N
     "restore/swap_out.owner",
     "restore/swap_in.owner",
 )
+@only_apart
 def test_undo_succeeds_on_a_host_that_lost_its_data_directory(make_disks: MakeDisks) -> None:
     disks = make_disks()
     disks.create_member("before")
@@ -112,6 +121,7 @@ def test_interrupted_restore_of_the_first_release_is_finished(make_disks: MakeDi
     assert disks.member_files() == before
 
 
+@only_apart
 def test_restore_does_not_chown_link_targets_or_unrelated_directories(make_disks: MakeDisks) -> None:
     disks = make_disks()
     disks.create_member("before")

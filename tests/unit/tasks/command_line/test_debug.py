@@ -45,10 +45,9 @@ def debug_lines(stderr):
     "words",
     [
         ("-d", *ETCDCTL),
-        ("--debug", *ETCDCTL),
         (*ETCDCTL, "-d"),
         ("etcdctl", "--debug", *ETCDCTL[1:]),
-        ("-i", "inventory.yaml", "-d", *ETCDCTL),
+        ("-i", "inventory.yaml", "--debug", *ETCDCTL),
         ("-d", "-i", "inventory.yaml", *ETCDCTL),
     ],
 )

@@ -11,6 +11,7 @@ import pytest
 from etcdctl_remote.desired.inventory.backup_locations import parse
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.features.backups.locations.cloud import PART, Bucket
+from tests.unit.pki import openssl
 
 FOLDER = "/backups/etcd/"
 ENTRY = (
@@ -75,8 +76,14 @@ class Handler(BaseHTTPRequestHandler):
         pass
 
 
+@pytest.fixture(scope="module")
+def one_root(tmp_path_factory):
+    return openssl.root(tmp_path_factory.mktemp("root"), "root").certificate
+
+
 @pytest.fixture
-def store(no_cloud_credentials, monkeypatch):
+def store(no_cloud_credentials, one_root, monkeypatch):
+    monkeypatch.setenv("SSL_CERT_FILE", str(one_root))  # each client would parse all of the system's roots
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "test")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "test")
     with Store() as server:
@@ -132,13 +139,12 @@ def test_a_stored_object_is_not_overwritten_whatever_is_forbidden(
     assert store.writes == []
 
 
-@pytest.mark.parametrize("options", ["", "&region=eu-west-3"])
 @pytest.mark.parametrize(
-    "refusal",
+    ("refusal", "options"),
     [
-        (301, "PermanentRedirect"),
-        (400, "AuthorizationHeaderMalformed"),
-        (400, "IllegalLocationConstraintException"),
+        ((301, "PermanentRedirect"), ""),
+        ((400, "AuthorizationHeaderMalformed"), "&region=eu-west-3"),
+        ((400, "IllegalLocationConstraintException"), ""),
     ],
 )
 def test_a_bucket_in_another_region_gets_an_address_that_works(store, put, refusal, options):
