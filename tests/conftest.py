@@ -74,9 +74,9 @@ def pytest_sessionstart() -> None:
 
 
 def pytest_runtestloop() -> None:
-    """Look for garbage only among the objects that tests create, and seldom."""
+    """Look for garbage only among the objects that tests create, and seldom. Those that survive one search are caches."""
     gc.freeze()
-    gc.set_threshold(50_000)
+    gc.set_threshold(50_000, 1000)
     gc.enable()
 
 
