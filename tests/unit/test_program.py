@@ -9,9 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
-from invoke import Collection
 
-from etcdctl_remote.program import EtcdctlRemote
 from etcdctl_remote.tasks.runner.flags import ENVIRONMENT
 from tests import exit_codes
 from tests.simulation.member_files import MemberData
@@ -98,23 +96,6 @@ def test_only_effective_invoke_core_options_are_offered(tmp_path: Path) -> None:
     assert "no such file" in process.stderr, "deploy has a dry run of its own"
 
 
-@pytest.fixture
-def complaint_about(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]):
-    """Return a function that runs a wrong command line in this process, and gives its standard error."""
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.delenv(ENVIRONMENT, raising=False)
-    monkeypatch.setattr(sys, "dont_write_bytecode", sys.dont_write_bytecode)  # Invoke changes it
-
-    def complaint(words: tuple[str, ...]) -> str:
-        with pytest.raises(SystemExit) as ended:
-            EtcdctlRemote(namespace=Collection(), binary="etcdctl-remote").run(["etcdctl-remote", *words])
-        stdout, stderr = capsys.readouterr()
-        assert (ended.value.code, stdout) == (exit_codes.USAGE, ""), stderr
-        return stderr
-
-    return complaint
-
-
 @pytest.mark.parametrize(
     ("words", "expected"),
     [
@@ -163,8 +144,12 @@ def complaint_about(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pyt
         (("-w", "deploy"), "-w"),
     ],
 )
-def test_wrong_usage_exits_2(words: tuple[str, ...], expected: str, complaint_about, tmp_path: Path) -> None:
-    assert expected in complaint_about(words)
+def test_wrong_usage_exits_2(words: tuple[str, ...], expected: str, tmp_path: Path) -> None:
+    process = run(*words, folder=tmp_path)
+    assert process.returncode == exit_codes.USAGE, process.stderr
+    assert expected in process.stderr
+    assert process.stdout == ""
+    assert "Traceback" not in process.stderr
     assert list(tmp_path.iterdir()) == []
 
 
@@ -176,8 +161,8 @@ def test_wrong_usage_exits_2(words: tuple[str, ...], expected: str, complaint_ab
         (("-x", "plan"), ""),
     ],
 )
-def test_an_unknown_flag_names_the_help(words: tuple[str, ...], task: str, complaint_about) -> None:
-    stderr = complaint_about(words)
+def test_an_unknown_flag_names_the_help(words: tuple[str, ...], task: str, tmp_path: Path) -> None:
+    stderr = run(*words, folder=tmp_path).stderr
     # A flag before any task belongs to none, so no task's help is named.
     assert (f"`etcdctl-remote {task} --help` lists its flags" in stderr) == bool(task), stderr
 

@@ -9,6 +9,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, ExternalSpec, PkiSpec, Version
 from etcdctl_remote.pki.store import Store
+from tests.simulation.prototypes import built_once
 from tests.unit.memory_folders import in_memory
 
 from . import openssl
@@ -32,7 +33,8 @@ def cluster(tmp_path: Path) -> ClusterSpec:
 def store(cluster: ClusterSpec) -> Store:
     """A store that holds its first generation."""
     store = Store.beside(cluster)
-    store.save(store.prepare(cluster, NOW))
+    recipe = repr(replace(cluster, source=Path()))
+    built_once(recipe, store.root.parent, lambda: store.save(store.prepare(cluster, NOW)))
     return store
 
 

@@ -20,6 +20,7 @@ from etcdctl_remote.pki.clients.issued import Issued
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.store import Store
 from tests.simulation.deployment import Deployment
+from tests.simulation.prototypes import with_new_store
 
 NOW = datetime(2026, 11, 21, 12, tzinfo=UTC)
 INVENTORY = """
@@ -34,7 +35,7 @@ def desired_with_store(tmp_path: Path, version: str = "3.6.14", extra: str = "")
     """Return the desired state of a cluster whose store has been saved."""
     cluster = reader.parse(INVENTORY.format(version=version, extra=extra), tmp_path / "inventory.yaml")
     store = Store.beside(cluster)
-    store.save(store.prepare(cluster, NOW))
+    with_new_store(("revocations", version, extra), tmp_path, lambda: store.save(store.prepare(cluster, NOW)))
     generation = store.load()
     assert generation is not None
     return DesiredState(cluster, generation, archives={})

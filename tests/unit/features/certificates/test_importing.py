@@ -118,7 +118,7 @@ def test_ca_keys_in_every_format_are_imported(form: str, shared: ClusterSpec, tm
 
 
 def test_an_intermediate_signs_and_the_root_is_trusted(cluster: ClusterSpec, tmp_path: Path) -> None:
-    root = openssl.root(tmp_path, "root", kind="rsa")
+    root = openssl.root(tmp_path, "root")
     middle = openssl.intermediate(root, tmp_path, "middle")
     signer = openssl.intermediate(
         middle, tmp_path, "signer", kind="ec384", extensions=openssl.CA.replace("TRUE", "TRUE,pathlen:0")

@@ -31,6 +31,7 @@ from etcdctl_remote.pki.keyring import decrypt, encrypt
 from etcdctl_remote.values.secret import Secret
 from tests.cluster.folders import new_identity
 from tests.simulation.prototypes import built_once
+from tests.simulation.shortcuts import take_shortcuts
 from tests.unit.features.team.team import DEPLOY, NODES, OperatorFolder
 
 
@@ -42,6 +43,7 @@ def shared_pki(*recipients):
 def recipients(tmp_path, monkeypatch):
     """Give the folders `a` and `b` an age identity each, and return their public keys."""
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    take_shortcuts(monkeypatch)
 
     def create():
         (tmp_path / "disk").mkdir()

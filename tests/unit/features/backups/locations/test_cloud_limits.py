@@ -11,7 +11,6 @@ import pytest
 from etcdctl_remote.desired.inventory.backup_locations import parse
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.features.backups.locations.cloud import PART, Bucket
-from tests.unit.pki import openssl
 
 FOLDER = "/backups/etcd/"
 ENTRY = (
@@ -76,14 +75,8 @@ class Handler(BaseHTTPRequestHandler):
         pass
 
 
-@pytest.fixture(scope="module")
-def one_root(tmp_path_factory):
-    return openssl.root(tmp_path_factory.mktemp("root"), "root").certificate
-
-
 @pytest.fixture
-def store(no_cloud_credentials, one_root, monkeypatch):
-    monkeypatch.setenv("SSL_CERT_FILE", str(one_root))  # each client would parse all of the system's roots
+def store(no_cloud_credentials, monkeypatch):
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "test")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "test")
     with Store() as server:
