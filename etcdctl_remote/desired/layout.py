@@ -5,6 +5,8 @@ from dataclasses import dataclass
 
 PAUSE_RECORD = "/etcdctl-remote/paused"
 """The prefix of the keys in etcd with which a task records that it has paused Patroni."""
+CANARY_KEYS = "/etcdctl-remote/canary/"
+"""The prefix of the canary's keys. In a small cluster they are most keys during a change, so no backup counts them."""
 
 
 @dataclass(frozen=True)

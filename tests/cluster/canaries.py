@@ -3,7 +3,7 @@
 import json
 from typing import Any
 
-from etcdctl_remote.engine.rollout.canary import PREFIX
+from etcdctl_remote.desired.layout import CANARY_KEYS
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab
 
@@ -23,6 +23,6 @@ def last_report(lab: Lab) -> dict[str, Any]:
 def assert_cleaned_up(lab: Lab) -> None:
     """Assert that no key or lease of a canary is left, and that all members have the same data."""
     first = lab.nodes[0]
-    assert execute(first, f"etcdctl.sh get {PREFIX} --prefix --keys-only").strip() == ""
+    assert execute(first, f"etcdctl.sh get {CANARY_KEYS} --prefix --keys-only").strip() == ""
     assert not json.loads(execute(first, "etcdctl.sh lease list -w json")).get("leases")
     matrix.assert_same_hash(lab)

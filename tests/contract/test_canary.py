@@ -16,8 +16,9 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, PortsSpec, Version
+from etcdctl_remote.desired.layout import CANARY_KEYS
 from etcdctl_remote.engine.rollout import canary as canary_module
-from etcdctl_remote.engine.rollout.canary import PREFIX, Canary, with_canary
+from etcdctl_remote.engine.rollout.canary import Canary, with_canary
 from etcdctl_remote.engine.session.session import Session
 from etcdctl_remote.engine.session.user_interface import UserInterface
 from etcdctl_remote.etcd.api.gateway import Gateway
@@ -103,7 +104,7 @@ def test_deleted_and_changed_keys_count_as_lost_writes(etcd: TlsMember) -> None:
     events: list[Event] = []
     with with_canary(etcd.session(events), RESTART_PLAN) as canary:
         await_writes(canary)
-        keys = etcd.etcdctl("get", PREFIX, "--prefix", "--keys-only").split()
+        keys = etcd.etcdctl("get", CANARY_KEYS, "--prefix", "--keys-only").split()
         etcd.etcdctl("del", keys[0])
         etcd.etcdctl("put", keys[1], "something else")
         await_writes(canary)

@@ -10,7 +10,9 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.desired.layout import CANARY_KEYS
 from etcdctl_remote.errors import Failed
+from etcdctl_remote.etcd.files.revisions import Revisions
 from etcdctl_remote.features.backups.trial_member import DrillResult, NoRoom, Unrestorable, drill_locally
 from etcdctl_remote.plan.steps.snapshot import members
 from tests import laptop_drill
@@ -26,7 +28,7 @@ pytestmark = [pytest.mark.contract, pytest.mark.slow]
 
 @dataclass
 class Backup:
-    """A snapshot of three keys at revision 6, compacted at 3, with the programs and the folder for a test restore."""
+    """A snapshot at revision 6, compacted at 3, with the programs and a folder for drills. One of 3 keys is the canary's."""
 
     programs: Path
     snapshot: Path
@@ -65,7 +67,7 @@ def original_backup(
         for words in (
             "put a 1",
             "put a 2",
-            "put b 1",
+            f"put {CANARY_KEYS}run/1 1",
             "put c 1",
             "put c 2",
             "compact 3",
@@ -95,7 +97,8 @@ def test_drill_reports_revision_key_count_and_hash(backup: Backup) -> None:
     report = backup.drill()
     assert report.content.revision == 6
     assert report.content.compacted == 3
-    assert report.content.keys == 3
+    assert (report.content.keys, report.canary_keys) == (3, 1)
+    assert Revisions(backup.snapshot).count_keys(but_prefix=CANARY_KEYS.encode()) == 2
     assert (report.alarms, report.auth, report.where) == ((), False, "laptop")
 
     # A drill can compact the restored data first. That changes the hash, which covers the history.

@@ -109,7 +109,7 @@ def log_mutator(data):
 def read_database(path):
     collect_pages(path, path.with_name("partial"), pasts.no_progress)
     with suppress(Damaged):
-        Revisions(path).count_keys()
+        Revisions(path).count_keys(but_prefix=b"/other/")
 
 
 def read_log(path):

@@ -7,7 +7,7 @@ import json
 
 import pytest
 
-from etcdctl_remote.engine.rollout import canary
+from etcdctl_remote.desired.layout import CANARY_KEYS
 from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import adopting, drive
 from tests.cluster.installers import INSTALLERS, installed_cluster
@@ -32,8 +32,8 @@ def test_a_cluster_is_adopted_under_traffic_and_given_back_on_both_systems(lab3,
         (backup,) = lab3.state.glob("backups/*.db")
         (drill,) = json.loads(backup.with_suffix(".db.json").read_bytes())["drills"]
         assert drill["ok"]
-        # With the canary's keys in this backup, the next one would seem to have lost most of a small cluster's keys.
-        assert canary.PREFIX.encode() not in backup.read_bytes()
+        # The backup comes before the canary starts.
+        assert CANARY_KEYS.encode() not in backup.read_bytes()
 
         drive.must(lab3, "adopt", "--undo", "-y")
         assert adopting.managers(lab3, installer) == ["theirs"] * 3

@@ -8,7 +8,7 @@ from ...errors import UsageError
 from ...values.quantities import read_size
 from ...values.untrusted import MEMBER, matching
 from ..inventory.model import ClusterSpec
-from ..layout import Layout
+from ..layout import CANARY_KEYS, Layout
 from . import render, service
 from .spec import DirSpec, FileSpec
 
@@ -80,6 +80,7 @@ def files(cluster: ClusterSpec, schedule: Schedule, node: str) -> tuple[FileSpec
         keep=schedule.keep,
         days=schedule.days,
         max_size=schedule.max_size,
+        canary_keys=CANARY_KEYS,
         loss_days=LOSS_DAYS,
         loss_floor=LOSS_MIN_KEYS,
     )

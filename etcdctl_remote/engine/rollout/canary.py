@@ -18,6 +18,7 @@ from functools import partial
 from typing import Any, Literal
 
 from ...desired.host.listeners import loopback
+from ...desired.layout import CANARY_KEYS
 from ...errors import ConnectionLost, describe_error, error_text
 from ...etcd.api.gateway import ERRORS, STATUS, Closing, MemberApi, from_base64, to_base64
 from ...local.background import start_in_background, start_thread
@@ -30,7 +31,6 @@ from ...plan.step import Plan
 from ...plan.traits import RebootsHost
 from ..session.session import Session
 
-PREFIX = "/etcdctl-remote/canary/"
 PAUSE = 0.05  # seconds between two writes
 READ_PAUSE = 0.2  # seconds between two reads
 STATUS_PAUSE = 0.05
@@ -112,7 +112,7 @@ class Canary:
         self._members = [MemberClient(node.name, partial(connect, session, node.name)) for node in nodes]
         self._tally = Tally([member.name for member in self._members], time.monotonic)
         self._member_index: dict[Role, int] = {"write": 0, "read": 0}  # the member that each role asks first
-        self._prefix = f"{PREFIX}{session.journal.run if session.journal else time.time_ns()}/"
+        self._prefix = f"{CANARY_KEYS}{session.journal.run if session.journal else time.time_ns()}/"
         self._plan_ended = threading.Event()
         self._stopped = threading.Event()
         self._lease = str(secrets.randbits(62) | 1)  # the lease's ID, which must not be 0

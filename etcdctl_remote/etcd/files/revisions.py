@@ -101,11 +101,12 @@ class Revisions:
             message = f"{self._path.name} is not a sound database of etcd: {error}"
             raise Damaged.unchanged(message, _CHOOSE_ANOTHER) from error
 
-    def count_keys(self) -> int:
+    def count_keys(self, but_prefix: bytes) -> int:
         """Read all revisions, and count the keys that exist at the last."""
         counter = KeyCounter()
         for revision in self:
-            counter.add(revision)
+            if not revision.key.startswith(but_prefix):
+                counter.add(revision)
         return counter.total()
 
     def _read(self, database: Database) -> Iterator[Revision]:

@@ -28,6 +28,7 @@ from pathlib import Path
 
 from ...desired.inventory.abilities import has_programs, has_store
 from ...desired.inventory.model import ClusterSpec, Version
+from ...desired.layout import CANARY_KEYS
 from ...engine.rollout.stability import observe_stable
 from ...engine.session.cache import work_folder
 from ...engine.session.progress import StageReporter
@@ -216,7 +217,7 @@ def _count_keys(session: Session, snapshot: Path) -> KeyCount | None:
     """Count the keys in a snapshot file, for a backup without a drill. A damaged file gives a warning and None."""
     revisions = Revisions(snapshot)
     try:
-        keys = revisions.count_keys()
+        keys = revisions.count_keys(but_prefix=CANARY_KEYS.encode())
     except Damaged as problem:
         session.ui.warn(f"the keys of this backup cannot be counted: {problem.what}")
         return None
@@ -250,7 +251,7 @@ def _drill(
     except Problem as problem:
         message = f"the snapshot is stored, but has had no test restore: {problem}"
         return manifest, (Finding("backup-untested", message),)
-    manifest = replace(manifest, content=restored.content).after(drill)
+    manifest = manifest.with_content(restored.content, restored.canary_keys).after(drill)
     if drill.ok:
         return manifest, ()
     message = f"the snapshot is stored, but does not match the data of {manifest.node}: {drill.said}"

@@ -66,6 +66,8 @@ class DrillResult:
     seconds: float
     earlier: datetime | None = None
     """Set if the result is that of an earlier drill, read from the backup's manifest: when that drill ran."""
+    canary_keys: int = 0
+    """How many of the content's keys are the canary's."""
 
 
 def drill_locally(programs: Path, snapshot: Path, place: Path, compact: int = 0) -> DrillResult:
@@ -140,15 +142,16 @@ def read_content_at(host: Host, client: Client, revision: int, *, hashed: bool) 
 
 
 def _parse_output(text: str, where: str, seconds: float) -> DrillResult:
-    """Parse the lines: the snapshot's revision, the JSON of `hashkv`, that of `get`, then the alarms and the auth status.
+    """Parse the lines: the snapshot's revision, the JSON of `hashkv`, that of `get`, the canary's keys, alarms, auth.
 
     The JSON lines may have a later revision than the snapshot, because leases expire in the temporary member too.
     """
     try:
-        revision, hash_answer, count_answer, *other_lines = text.splitlines()
+        revision, hash_answer, count_answer, canary_count, *other_lines = text.splitlines()
         content = replace(
             _parse_content(hash_answer, count_answer), revision=untrusted.digits(revision, MAX_INT64)
         )
+        canary_keys = untrusted.digits(canary_count, content.keys)
     except (ValueError, LookupError, TypeError, AttributeError, RecursionError) as error:
         output = untrusted.line(text, 200) or "no output"
         raise Failed(
@@ -157,7 +160,9 @@ def _parse_output(text: str, where: str, seconds: float) -> DrillResult:
         ) from error
     alarms = tuple(untrusted.clean(line) for line in other_lines if not line.startswith(_AUTH_LINE_START))
     has_auth = any(line.startswith(_AUTH_LINE_START) for line in other_lines)
-    return DrillResult(content, alarms, auth=has_auth, where=where, seconds=round(seconds, 3))
+    return DrillResult(
+        content, alarms, auth=has_auth, where=where, seconds=round(seconds, 3), canary_keys=canary_keys
+    )
 
 
 def _parse_content(hash_answer: str, count_answer: str) -> Content:

@@ -139,7 +139,9 @@ class _Verifier:
         except Problem as error:
             return VerifyResult(manifest, store.url, Coded("backup-untested", error.message))
         drill = Drill(at, restored.where, ok=True, seconds=restored.seconds)
-        return VerifyResult(replace(manifest, content=restored.content).after(drill), store.url)
+        return VerifyResult(
+            manifest.with_content(restored.content, restored.canary_keys).after(drill), store.url
+        )
 
     def record(self, before: Manifest, store: BackupStore, result: VerifyResult) -> VerifyResult:
         """Store the new manifest; it is signed only if the backup's origin was proven before."""

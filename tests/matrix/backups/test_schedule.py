@@ -6,6 +6,7 @@ from contextlib import contextmanager
 
 import pytest
 
+from etcdctl_remote.desired.layout import CANARY_KEYS
 from etcdctl_remote.features.backups.stored.manifest import Manifest
 from etcdctl_remote.features.lab.hosts import execute
 from etcdctl_remote.features.lab.model import Lab, Shape, each
@@ -79,6 +80,7 @@ def fire_timers(lab: Lab) -> tuple[dict[str, str], list[str]]:
 
 
 def test_one_node_takes_a_backup_that_restores(lab: Lab) -> None:
+    drive.put(lab.nodes[0], f"{CANARY_KEYS}killed-run/1", "1")
     _, (taker,) = fire_timers(lab)
     *_, name, manifest_name = sorted(backup_files(lab)[taker])
 
@@ -92,6 +94,7 @@ def test_one_node_takes_a_backup_that_restores(lab: Lab) -> None:
     assert manifest.cluster == lab.name
     assert manifest.node == taker
     assert manifest.version == NEWEST
+    assert manifest.counted.keys == 1
     member = next(row for row in drive.document(lab, "status")["members"] if row["node"] == taker)
     assert f"{manifest.member_id:x}" == member["id"]
     assert execute(node, 'sha256sum <"$1"', path).split()[0] == manifest.sha256 == manifest.stored_sha256

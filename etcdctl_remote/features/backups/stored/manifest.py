@@ -138,14 +138,16 @@ class Manifest:
     last_change: Annotated[str, full_match("[ -~]*")] = ""
     """The hosts' record of the cluster's last change, as `observed/host/change_record.py` encodes it; empty if none."""
     counted: KeyCount | None = None
-    """The key count of a backup that has no `content`. We count in the file; a host's backup timer asks its member."""
+    """The count without the canary's keys, unless `content` gives it. A host's backup timer asks its member."""
     fell_from: Count = 0
     """If the cluster had lost its history when this backup was taken: the revision that it had before. Otherwise 0."""
 
     @property
     def key_count(self) -> KeyCount | None:
-        """What the backup holds, with or without a drill; None if that is unknown."""
-        return KeyCount(self.content.revision, self.content.keys) if self.content else self.counted
+        """How many keys of applications the backup holds, with or without a drill; None if that is unknown."""
+        if self.content and (not self.counted or self.counted.revision != self.content.revision):
+            return KeyCount(self.content.revision, self.content.keys)
+        return self.counted
 
     @property
     def failed(self) -> bool:
@@ -193,6 +195,11 @@ class Manifest:
             f"it is dated {self.taken_at.astimezone(UTC):%Y-%m-%d %H:%M} UTC, but the time on this computer is "
             f"{now.astimezone(UTC):%Y-%m-%d %H:%M} UTC, so one of the clocks is or was wrong"
         )
+
+    def with_content(self, content: Content, canary_keys: int) -> Manifest:
+        """Return this manifest with what a drill has found."""
+        counted = KeyCount(content.revision, content.keys - canary_keys) if canary_keys else self.counted
+        return replace(self, content=content, counted=counted)
 
     def after(self, drill: Drill) -> Manifest:
         """Return this manifest with one more drill."""

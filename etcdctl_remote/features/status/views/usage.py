@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from ....console.terminal.style import Paint
 from ....console.terminal.tables import Cell, Table
-from ....engine.rollout.canary import PREFIX
+from ....desired.layout import CANARY_KEYS
 from ....observed.data.wal_size import advise_shrinking
 from ....observed.diagnosis.remedies import OURS, Remedy, Wording
 from ....values import untrusted
@@ -66,11 +66,11 @@ def _part_rows(usage: Usage) -> Iterator[tuple[Cell | str, ...]]:
 def _canary_note(usage: Usage) -> str:
     """Explain our own test keys (the canary's) if a table shows their prefix. They make up most of a new database."""
     shown_shares = (usage.tree, *usage.tree.below, *usage.largest, *usage.rewritten)
-    our_prefix = PREFIX.removesuffix("canary/").encode()
+    our_prefix = CANARY_KEYS.removesuffix("canary/").encode()
     if not any(share.size and share.name.startswith(our_prefix) for share in shown_shares):
         return ""
     return (
-        f"{PREFIX} holds the test keys that this program writes during a change, to measure what applications "
+        f"{CANARY_KEYS} holds the test keys that this program writes during a change, to measure what applications "
         "see. They are deleted afterwards, and count as history until the next compaction."
     )
 

@@ -48,7 +48,8 @@ def canned_drill(tmp_path: Path, text: str = "", errors: str = "", exit: int = 0
 
 def test_drill_reports_content_at_the_revision_of_the_snapshot(tmp_path: Path) -> None:
     """Leases also expire in the copy, so its revision may have risen by the time that its keys are counted."""
-    drill = canned_drill(tmp_path, "6\n" + HASH % 6 + KEYS % 9)  # line 1: the snapshot's revision
+    drill = canned_drill(tmp_path, "6\n" + HASH % 6 + KEYS % 9 + "2\n")  # line 1: the snapshot's revision
+    assert drill.canary_keys == 2
     assert drill.content == Content(revision=6, compacted=3, keys=5, hash=7)
     assert drill.alarms == ()
     assert drill.auth is False
@@ -73,12 +74,12 @@ def test_malformed_etcd_response_is_a_failure(tmp_path: Path, text: str) -> None
         read_content_at(host, ("etcdctl",), revision=6, hashed=True)
     for revision_line in ("6\n", "", "six\n", "-1\n"):
         with pytest.raises(Failed, match="n1: unexpected response from etcd when counting its keys: "):
-            canned_drill(tmp_path, revision_line + text)
+            canned_drill(tmp_path, revision_line + text + "0\n")
 
 
 def test_drill_reports_alarms_and_enabled_auth(tmp_path: Path) -> None:
     alarms_and_auth = "memberID:1 alarm:NOSPACE \nmemberID:2 alarm:CORRUPT \nAuthentication Status: true\n"
-    drill = canned_drill(tmp_path, "6\n" + HASH % 6 + KEYS % 6 + alarms_and_auth)
+    drill = canned_drill(tmp_path, "6\n" + HASH % 6 + KEYS % 6 + "0\n" + alarms_and_auth)
     assert drill.alarms == ("memberID:1 alarm:NOSPACE ", "memberID:2 alarm:CORRUPT ")
     assert drill.auth
 
@@ -176,7 +177,7 @@ def test_sound_pages_do_not_hide_a_failed_restore(tmp_path: Path, ending, kind, 
 def test_drill_on_a_node_reserves_disk_space_for_the_member(tmp_path: Path) -> None:
     """The member may use the same disk, and etcd exits if it has no room for its next log segment."""
     (tmp_path / "x.db").touch()
-    host: Any = CannedHost("n1", {"run a test restore": command_result("6\n" + HASH % 6 + KEYS % 6)})
+    host: Any = CannedHost("n1", {"run a test restore": command_result("6\n" + HASH % 6 + KEYS % 6 + "0\n")})
     drill_on_node(host, "/opt/etcd/v3.6.14", tmp_path / "x.db")
     assert int(host.asked[0].args[2]) == ROOM + MARGIN  # the bytes that must be free; the snapshot is empty
 

@@ -122,6 +122,9 @@ print_content() {
   hash_snapshot
   printf '%s\n' "$revision" "$hash"
   ask get "" --prefix --limit=1 --keys-only --rev="$revision" -w json || exit
+  canary=$(ask get /etcdctl-remote/canary/ --prefix --limit=1 --keys-only --rev="$revision" -w json) || exit
+  canary=$(number_in count "$canary")
+  echo "${canary:-0}"
   ask alarm list || exit
   ! ask --user=etcdctl-remote-probe:none get x 2>&1 | grep -q 'authentication failed' || echo 'Authentication Status: true'
 }

@@ -46,6 +46,16 @@ def test_a_loss_is_more_than_half_of_at_least_twenty_keys_or_all_of_fewer(keys_b
     assert any(recent_losses(backups, NOW)) is lost
 
 
+@pytest.mark.parametrize(("in_first", "in_second", "lost"), [(229, 0, False), (0, 6, True)])
+def test_the_canarys_keys_neither_feign_a_loss_nor_hide_one(in_first, in_second, lost):
+    def stored(keys, canary_keys, hours_ago):
+        backup = backup_with_keys(keys=keys, revision=300 - hours_ago, hours_ago=hours_ago)
+        return Manifest.decode(backup.with_content(backup.content, canary_keys).encode(), backup.name)
+
+    backups = [stored(6, in_second, hours_ago=0), stored(6 + in_first, in_first, hours_ago=1)]
+    assert any(recent_losses(backups, NOW)) is lost
+
+
 def test_a_lower_revision_is_a_loss_only_under_the_same_cluster_id():
     before = backup_with_keys(keys=5, revision=300, hours_ago=1)
     assert any(recent_losses([backup_with_keys(keys=5, revision=299, hours_ago=0), before], NOW))
