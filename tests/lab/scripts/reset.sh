@@ -10,6 +10,7 @@ systemctl list-units --all --no-legend --plain 'etcd*' | cut -d' ' -f1 | while r
     systemctl kill -s KILL "$unit" 2>/dev/null; systemctl stop "$unit" 2>/dev/null
 done
 pkill -KILL -u etcd 2>/dev/null
+pkill -KILL -x etcd 2>/dev/null
 for disk in "$@"; do find "$disk" -xdev -mindepth 1 -delete; done
 find /etc /home /root /usr/local /opt /var/lib /srv /mnt -xdev | sort >/.lab/now.list
 comm -13 /.lab/base.list /.lab/now.list | sort -r | tr '\n' '\0' | xargs -0r rm -rf --

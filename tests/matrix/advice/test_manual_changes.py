@@ -104,7 +104,6 @@ MEMBER_CHANGES: AdviceBySituation = {
 HOST_CHANGES: AdviceBySituation = {
     overwrite_binary: ("deploy",),
     replace_disk: ("replace-node --name n2",),
-    start_another_etcd: ("deploy", "sudo kill", "deploy"),
     change_port: ("deploy",),
 }
 
@@ -123,9 +122,16 @@ def test_advice_fixes_a_series_of_manual_changes_without_data_loss(
         commands = follow_advice.follow(lab3)
 
         # Drop the arguments that differ from run to run.
-        shortened = [re.sub(r"^(ssh-keygen|ssh|sudo kill) .*", r"\1", command) for command in commands]
+        shortened = [re.sub(r"^(ssh-keygen|ssh) .*", r"\1", command) for command in commands]
         assert shortened[: len(expected)] == [*expected]
         assert all(drive.get(node, "precious") == situation.__name__ for node in lab3.nodes)
+
+
+def test_deploy_names_the_process_that_has_taken_a_members_ports(lab3: Lab) -> None:
+    saved_cluster.restore(lab3)
+    start_another_etcd(lab3)
+    kill, *_ = follow_advice.follow(lab3, "deploy")
+    assert re.fullmatch(r"sudo kill \d+", kill)
 
 
 def test_advice_for_data_that_root_owns_changes_the_owner_of_no_other_file(lab3: Lab) -> None:
