@@ -32,6 +32,7 @@ MAX_BYTES = 30_000
 """The most bytes that one observation may transfer from one host."""
 
 
+@pytest.mark.alone  # after a slow answer, a member is asked again
 @pytest.mark.preinstalled
 @pytest.mark.parametrize("metrics", ["basic", "extensive"])
 @pytest.mark.parametrize("version", archives.FOR_TESTS)
