@@ -20,7 +20,7 @@ READ_ONLY_COMMANDS = (
     "usage",
     "certs.list --fail-within 1d",
     "may --act restart --node {node}",
-    "etcdctl -c 'member list'",
+    "etcdctl --node {node} -c 'member list'",
     "overview",
     "monitoring --out {place}/monitoring",
     "check",
@@ -109,6 +109,8 @@ def reading_tasks(life):
 
 def _exit_codes(life, line):
     """Return the allowed exit codes. `may` refuses a restart of the only member, and an open change can fail any task."""
+    if line.startswith("etcdctl ") and not life.usable():
+        return (1, 2)  # the task passes etcdctl's own code on, which depends on its version
     if life.change:
         return (0, exit_codes.FAILED, exit_codes.REFUSED)
     return (exit_codes.REFUSED,) if line.startswith("may ") and len(life.members) == 1 else (0,)
