@@ -28,7 +28,7 @@ MATRIX := -p tests.early_failures --durations=10
 # pytest exits with 5 if it has no test to run.
 OR_NOTHING = || [ $$? = 5 ]
 
-.PHONY: parts help demo test check lint unit contract first-cluster slow journeys stress lives proof matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench pictures versions lock clean
+.PHONY: parts help demo test check lint unit unit-core unit-features contract first-cluster slow journeys stress lives proof matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench pictures versions lock clean
 help:
 	@echo "make demo      start three local nodes with an etcd cluster"
 	@echo "make test      run lint, the quick tests and one journey on lab nodes: after each edit"
@@ -54,7 +54,7 @@ demo:
 
 test:
 	@scripts/setup test
-	@WORKERS=$(TEST_WORKERS) $(BIN)/python -m tests.parts lint unit contract --on-nodes first-cluster
+	@WORKERS=$(TEST_WORKERS) $(BIN)/python -m tests.parts lint unit-core unit-features contract --on-nodes first-cluster
 
 check:
 	@scripts/setup test
@@ -76,9 +76,15 @@ lint:
 	@shellcheck --check-sourced $(if $(filter-out $(SCRIPTS),$?),$(SCRIPTS),$?)
 	@mv $@.new $@
 
-unit:
+unit: unit-core unit-features
+
+unit-core:
 	@scripts/setup tools
-	$(PYTEST) $(QUICK) tests/unit
+	$(PYTEST) $(QUICK) tests/unit --ignore=tests/unit/features
+
+unit-features:
+	@scripts/setup tools
+	$(PYTEST) $(QUICK) tests/unit/features
 
 contract:
 	@scripts/setup test
