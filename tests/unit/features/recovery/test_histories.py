@@ -21,6 +21,7 @@ USERS = "/users/"
 ORDERS = "/orders/"
 BOTH = [USERS, ORDERS]
 A_FEW_WRITES = ("write_elsewhere", 3)
+MANY_WRITES = ("write_elsewhere", LONG + 1)
 ORDERS_FIRST = [("restore_prefixes", [ORDERS]), ("restore_latest",)]
 ANY_DANGER = "--confirm demo --allow unverified-backup --allow repeats-restore"
 
@@ -140,6 +141,9 @@ class Run:
             if number == after < len(revisions):
                 self.follow([interruption])
                 model.is_plain &= interruption == A_FEW_WRITES
+                if interruption == MANY_WRITES:  # as the manual counts, the rest is another deletion
+                    self._delete(prefix, revisions[number:])
+                    return
         for each in BOTH:
             size = sum(key.startswith(each) for keys in revisions for key in keys)
             if size:
@@ -170,7 +174,7 @@ ROUTINE = [
     ("timer",),
     ("remove_schedule",),
     A_FEW_WRITES,
-    ("write_elsewhere", LONG + 1),
+    MANY_WRITES,
 ]
 writes = step("write", prefixes, st.sampled_from([1, 5, 30]), st.sampled_from([0, 50]))
 routine = st.sampled_from([*ROUTINE, None]).flatmap(lambda each: st.just(each) if each else writes)
@@ -227,6 +231,7 @@ def new_run(tmp_path, monkeypatch):
 @example([("timer",), ("restore", 0), ("delete", ORDERS), ("backup",)], ORDERS_FIRST)
 @example([("backup",), ("restore", 0), ("delete", ORDERS), ("compact",)], [("restore_prefixes", BOTH)])
 @example([("backup",), ("delete", ORDERS)], [("restore_latest",)])
+@example([("backup",), ("loop", ORDERS, None, 1, MANY_WRITES)], [("restore_prefixes", BOTH)])
 @example([("backup",), ("delete", ORDERS), ("compact",), ("unmount",)], ORDERS_FIRST)
 def test_a_restore_without_a_name_brings_back_all_or_exits_4(new_run, history, ending):
     new_run().follow([*history, *ending])
