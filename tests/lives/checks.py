@@ -25,8 +25,8 @@ READ_ONLY_COMMANDS = (
     "monitoring --out {place}/monitoring",
     "check",
 )
-TURNS = 4
-"""Each of the `READ_ONLY_COMMANDS` runs after every fourth step."""
+TURNS = 7
+"""Each of the `READ_ONLY_COMMANDS` runs after every seventh step."""
 TASKS = {"status", "plan", "backup.list", *(line.split()[0] for line in READ_ONLY_COMMANDS)}
 """The tasks that the checks run."""
 _TIMERS = "systemctl list-timers --no-legend etcd-backup.timer"

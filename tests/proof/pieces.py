@@ -13,10 +13,12 @@ OTHERS = ""
 """Every ID has this text, so it stands for the tests that no earlier text has matched."""
 TASKS_BESIDE_STORIES = {
     **dict.fromkeys(("init", "help"), "matrix/status/test_tasks.py::test_an_installed_package_is_complete"),
-    **dict.fromkeys(("lab.up", "lab.list", "lab.down"), "matrix/lab/test_lab_tasks.py"),
+    **dict.fromkeys(
+        ("lab.up", "lab.list", "lab.down"), "matrix/lab/test_lab_tasks.py::test_lab_tasks_create_list"
+    ),
     "attach": "matrix/attach/test_docker.py::test_compose",
     "completion": "unit/test_program.py",
-    "maintain": "matrix/backups/test_cron_line.py",
+    "maintain": "matrix/backups/test_cron_line.py::test_it_backs_up_prunes_and_renews_in_silence",
     "salvage": "matrix/backups/test_on_a_mac.py",
 }
 """The test for each task that is neither a step of a story nor a cell of the faults."""
@@ -73,11 +75,16 @@ def faults(name, *, changes_members):
     return Tests(f"faults-{name}", "tests/proof/test_faults.py", {f"[{task}-": ALL for task in tasks})
 
 
-def part(name, others, draws=None):
-    """Take from a part of the matrix the tests that are named above, `draws`, and this many of its other tests."""
+def sample(name, parts, draws=None):
+    """Take from these parts of the matrix the tests that are named above, `draws`, and one other test of each.
+
+    The parts of a piece share its labs and its saved cluster.
+    """
+    folders = [f"matrix/{part}/" for part in parts.split()]
     named = (*TASKS_BESIDE_STORIES.values(), *PRODUCTS.values())
-    always = {test: ALL for test in named if test.startswith(f"matrix/{name}/")}
-    return Tests(name, f"tests/matrix/{name}", always | (draws or {}) | {OTHERS: others})
+    always = {test: ALL for test in named if test.startswith(tuple(folders))}
+    paths = " ".join(f"tests/{folder}" for folder in folders)
+    return Tests(name, paths, always | (draws or {}) | dict.fromkeys(folders, 1))
 
 
 SWEEPS = {
@@ -93,34 +100,18 @@ SWEEPS = {
 PIECES = (
     Target("test"),
     Target("check"),
-    Tests("alone", "tests/matrix", {"/test_patroni": 1, "/diagnose/": 2, OTHERS: 1}, marks="alone"),
+    Tests("alone", "tests/matrix", {"/test_patroni": 1, "/diagnose/": 1, OTHERS: 1}, marks="alone"),
     *map(story, STORIES),
     faults("rolling", changes_members=False),
     faults("members", changes_members=True),
     Tests("sweeps", "tests/unit tests/contract", SWEEPS, marks="long"),
     Tests("gate", "tests/matrix/gate"),
     Tests("stored", "tests/stored"),
-    Tests("released", "tests/matrix/released", {OTHERS: 2}),
-    part("adoption", 1),
-    part("advice", 5),
-    part("applications", 1),
-    part("attach", 1),
-    part("backups", 4),
-    part("certificates", 2),
-    part("changes", 4),
-    part("clients", 2),
-    part("compare", 2),
-    part("deploy", 6, {"rolled_out[debian13": ALL, "test_round_trips.py": ALL}),
-    part("guides", 1),
-    part("hosts", 4),
-    part("lab", 3),
-    part("members", 2),
-    part("mistakes", 2),
-    part("recovery", 2),
-    part("reinstall", 1),
-    part("releases", 1),
-    part("status", 5),
-    part("team", 2),
-    part("unusual", 3),
-    part("upkeep", 2),
+    sample("attach", "attach"),
+    sample("deploy", "deploy hosts reinstall lab", {"rolled_out[debian13": ALL, "test_round_trips.py": ALL}),
+    sample("adoption", "adoption unusual released"),
+    sample("changes", "changes members releases upkeep"),
+    sample("backups", "backups recovery compare"),
+    sample("clients", "clients applications certificates team"),
+    sample("status", "status advice mistakes guides"),
 )

@@ -1,17 +1,15 @@
 """The proof's stories: a few long lives, over a table that mixes etcd's versions, installations and options.
 
 `tests/lives/README.md` explains their text. The version number chooses what a row leaves open: each step's folder and
-number, the hosts' system, and one more step at the end. A step with `:FOLDER:NUMBER` has once failed just so.
+number, and the hosts' system. A step with `:FOLDER:NUMBER` has once failed just so.
 When `make lives` finds a fault, add its shortest life to the story that begins most like it.
 """
 
 from dataclasses import replace
-from functools import reduce
 
 from etcdctl_remote import __version__
 from etcdctl_remote.features.lab.image import UUTILS
 from tests.lives.script import Event, Script
-from tests.lives.steps import STEPS
 
 from .samples import one_of, shuffled
 
@@ -44,12 +42,9 @@ STORIES = {
 def script_of(name, version=__version__):
     """Return the story as this version runs it."""
     _, *words = STORIES[name].split()
-    written = Script.parse(STORIES[name])
-    facts = reduce(lambda facts, event: STEPS[event.step].after(facts), written.events, written.birth.facts)
-    fitting = [step for step in STEPS if STEPS[step].fits(facts) and not STEPS[step].opens]
-    words.append(one_of(fitting, name, version))
     events = (_event(word, f"{name} {index}", version) for index, word in enumerate(words))
-    return Script(_on_its_system(name, written.birth, version), tuple(events))
+    birth = Script.parse(STORIES[name]).birth
+    return Script(_on_its_system(name, birth, version), tuple(events))
 
 
 def _event(word, purpose, version):

@@ -71,7 +71,8 @@ def test_a_named_test_exists_and_has_its_subject(subject, test):
 
 def test_every_part_of_the_matrix_has_a_piece():
     parts = {path.parent.name for path in ROOT.glob("tests/matrix/*/test_*.py")}
-    assert parts - {piece.name for piece in PIECES} == WITHOUT_A_PIECE.keys()
+    paths = " ".join(getattr(piece, "paths", "") for piece in PIECES)
+    assert parts - set(re.findall(r"tests/matrix/(\w+)", paths)) == WITHOUT_A_PIECE.keys()
 
 
 def test_the_recorded_minutes_fit():
