@@ -197,9 +197,9 @@ class Manifest:
         )
 
     def with_content(self, content: Content, canary_keys: int) -> Manifest:
-        """Return this manifest with what a drill has found."""
-        counted = KeyCount(content.revision, content.keys - canary_keys) if canary_keys else self.counted
-        return replace(self, content=content, counted=counted)
+        """Return this manifest with what a drill has found, which replaces any earlier count."""
+        counted = KeyCount(content.revision, content.keys - canary_keys)
+        return replace(self, content=content, counted=counted if canary_keys or self.counted else None)
 
     def after(self, drill: Drill) -> Manifest:
         """Return this manifest with one more drill."""

@@ -56,6 +56,12 @@ def test_the_canarys_keys_neither_feign_a_loss_nor_hide_one(in_first, in_second,
     assert any(recent_losses(backups, NOW)) is lost
 
 
+def test_a_drill_corrects_the_count_that_a_host_gave():
+    backup = backup_with_keys(keys=5, revision=300, hours_ago=0)
+    overstated = replace(without_drill(backup), counted=KeyCount(300, 900))
+    assert overstated.with_content(backup.content, canary_keys=0).key_count == KeyCount(300, 5)
+
+
 def test_a_lower_revision_is_a_loss_only_under_the_same_cluster_id():
     before = backup_with_keys(keys=5, revision=300, hours_ago=1)
     assert any(recent_losses([backup_with_keys(keys=5, revision=299, hours_ago=0), before], NOW))
