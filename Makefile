@@ -8,6 +8,8 @@ WORKERS ?= 2
 PYTEST := $(BIN)/pytest -n $(WORKERS)
 # A warning is an error, except for files that a test leaves open, and for what strace may not see in a container.
 STRICT := -W error -W ignore::ResourceWarning -W "default:syncs are not checked"
+# The proof names its plugin, which makes a skip an error too.
+STRICT += $(addprefix -p ,$(PLUGIN))
 # Hypothesis' plugin would read all source files, although no property test runs.
 QUICK := -q $(STRICT) -p no:hypothesispytest -m "not slow and not long"
 # The parts of `make test` keep a few cores busy by themselves. Workers would only collect the same tests again.
@@ -21,14 +23,16 @@ FIRST_CLUSTER := tests/journeys/test_first_cluster.py
 # The longest journeys start first, so that the workers end at about the same time.
 LONGEST := $(patsubst %,tests/journeys/test_%.py,members adopt upgrade)
 JOURNEYS := $(LONGEST) $(filter-out $(LONGEST) $(FIRST_CLUSTER),$(sort $(wildcard tests/journeys/test_*.py)))
-PARTS := plans $(sort $(notdir $(wildcard tests/matrix/*)))
+# The parts that have a target of their own. Each other folder of the matrix is a part too.
+GROUPS := faults gate lives plans stored
+PARTS := $(sort $(GROUPS) $(notdir $(patsubst %/,%,$(dir $(wildcard tests/matrix/*/test_*.py)))))
 PART ?= $(PARTS)
-ON_NODES := $(patsubst %,tests/matrix/%,$(filter-out plans gate faults,$(PART)))
+ON_NODES := $(patsubst %,tests/matrix/%,$(filter-out $(GROUPS),$(PART)))
 MATRIX := -p tests.early_failures --durations=10
 # pytest exits with 5 if it has no test to run.
 OR_NOTHING = || [ $$? = 5 ]
 
-.PHONY: parts help demo test check lint unit unit-core unit-features contract first-cluster slow journeys stress lives proof matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench pictures versions lock clean
+.PHONY: parts help demo test check lint unit unit-core unit-features contract first-cluster slow journeys stress lives proof matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-lives matrix-plans matrix-stored bench pictures versions lock clean
 help:
 	@echo "make demo      start three local nodes with an etcd cluster"
 	@echo "make test      run lint, the quick tests and one journey on lab nodes: after each edit"
@@ -100,7 +104,7 @@ slow:
 
 journeys:
 	@scripts/setup check
-	$(PYTEST) -q --durations=10 $(JOURNEYS)
+	$(PYTEST) -q $(STRICT) --durations=10 $(JOURNEYS)
 
 stress:
 	@scripts/setup test
@@ -121,7 +125,7 @@ matrix:
 	$(if $(or $(filter-out $(PARTS),$(PART)),$(if $(strip $(PART)),,none),$(filter $(PARTS),$(MAKECMDGOALS)),$(part)),$(error \
 	  name parts so: make matrix PART="lab status"; there are: $(PARTS). tests/matrix/README.md says which belongs to which code))
 	@failed=; \
-	for group in $(if $(ON_NODES),nodes alone) $(filter faults gate plans,$(PART)); do \
+	for group in $(if $(ON_NODES),nodes alone) $(filter $(GROUPS),$(PART)); do \
 	  $(MAKE) --no-print-directory matrix-$$group || failed="$$failed $$group"; \
 	done; [ -z "$$failed" ] || { echo "failed:$$failed" >&2; exit 1; }; \
 	echo "passed: $(PART)"
@@ -143,7 +147,13 @@ matrix-faults:
 
 matrix-gate:
 	@scripts/setup tools
-	$(BIN)/pytest tests/matrix/gate
+	$(BIN)/pytest $(STRICT) tests/matrix/gate
+
+matrix-lives: lives
+
+matrix-stored:
+	@scripts/setup matrix
+	$(PYTEST) $(MATRIX) tests/stored
 
 matrix-plans:
 	@scripts/setup matrix

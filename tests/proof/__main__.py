@@ -8,7 +8,7 @@ from tests import exit_codes
 
 from . import record
 from .pieces import PIECES
-from .runner import Proof, commit_of
+from .runner import CheckoutChanged, Proof, commit_of
 
 ROOT = Path(__file__).parents[2]
 
@@ -49,6 +49,8 @@ def _minutes(proof, pieces):
 if __name__ == "__main__":
     try:
         sys.exit(main())
+    except CheckoutChanged as changes:
+        sys.exit(f"stopped, because the checkout has changed. Commit or undo this:\n{changes}")
     except KeyboardInterrupt:
         print("stopped: `make proof` goes on from here")
         sys.exit(exit_codes.INTERRUPTED)

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from etcdctl_remote.remote.runners import Container, ContainerUnit, StaticPod, Unit
 from tests.cluster.matrix_tasks import TASKS
 
+from . import plugin
 from .plugin import ALL
 from .stories import STORIES
 
@@ -17,7 +18,7 @@ TASKS_BESIDE_STORIES = {
         ("lab.up", "lab.list", "lab.down"), "matrix/lab/test_lab_tasks.py::test_lab_tasks_create_list"
     ),
     "attach": "matrix/attach/test_docker.py::test_compose",
-    "completion": "unit/test_program.py",
+    "completion": "unit/tasks/command_line/test_rewriting.py",
     "maintain": "matrix/backups/test_cron_line.py::test_it_backs_up_prunes_and_renews_in_silence",
     "salvage": "matrix/backups/test_on_a_mac.py",
 }
@@ -43,7 +44,7 @@ class Target:
     alone = True
 
     def command(self, folder):
-        return ["make", self.name]
+        return ["make", self.name, f"PLUGIN={plugin.__name__}"]
 
 
 @dataclass(frozen=True)
@@ -61,7 +62,7 @@ class Tests:
         return self.marks == "alone"
 
     def command(self, folder):
-        options = ["-v", "-p", "tests.proof.plugin", "-m", self.marks, f"--basetemp={folder}"]
+        options = ["-v", "-p", plugin.__name__, "-m", self.marks, f"--basetemp={folder}"]
         draws = [f"--draw={count}:{text}" for text, count in self.draws.items()]
         return [sys.executable, "-m", "pytest", *options, *draws, *self.paths.split()]
 

@@ -1,5 +1,6 @@
 """Run the pieces that have not yet passed on this commit, and record each as soon as it ends."""
 
+import os
 import shutil
 import subprocess
 import sys
@@ -14,15 +15,26 @@ from . import record
 from .record import FAILED, Row
 
 _ALL_BUT_RECORD = ("--", ".", f":!{record.PATH}")
+_NARROWING = ("CASES", "PYTEST_ADDOPTS", "PYTHONPATH", "SEED")
+"""Variables with which a piece would run other tests, or other code, than its row says."""
+
+
+def changes_in(root):
+    """Return git's lines for the checkout's changed files, except the record."""
+    return _git(root, "status", "--porcelain")
 
 
 def commit_of(root):
     """Return the last commit that changed more than the record; empty if the checkout has other changes."""
+    return "" if changes_in(root) else _git(root, "log", "-1", "--format=%H")[:9]
 
-    def git(*words):
-        return subprocess.check_output(["git", *words, *_ALL_BUT_RECORD], cwd=root, text=True)
 
-    return "" if git("status", "--porcelain") else git("log", "-1", "--format=%H")[:9]
+def _git(root, *words):
+    return subprocess.check_output(["git", *words, *_ALL_BUT_RECORD], cwd=root, text=True)
+
+
+class CheckoutChanged(Exception):
+    """The checkout is no longer the commit that is being proven. The text has the changed files."""
 
 
 @dataclass
@@ -59,15 +71,12 @@ class Proof:
         return [piece for piece, has_passed in zip(pieces, passed, strict=True) if not has_passed]
 
     def _run_piece(self, piece):
+        self._require_same_commit()
         folder = Path(tempfile.mkdtemp(prefix="proof-"))
         log = folder / "output"
         _say(f"{piece.name:<28} begins; its output is in {log}")
         began = time.monotonic()
-        with log.open("wb") as output:
-            command = piece.command(folder / "files")
-            code = subprocess.call(
-                command, cwd=self.root, stdin=subprocess.DEVNULL, stdout=output, stderr=output
-            )
+        code = self._call(piece.command(folder / "files"), log)
         minutes = (time.monotonic() - began) / 60
         if code == 0:
             shutil.rmtree(folder)
@@ -78,14 +87,25 @@ class Proof:
             self._record(piece, Row(FAILED, minutes))
         return code == 0
 
+    def _call(self, command, log):
+        env = {name: value for name, value in os.environ.items() if name not in _NARROWING}
+        with log.open("wb") as output:
+            return subprocess.call(
+                command, cwd=self.root, env=env, stdin=subprocess.DEVNULL, stdout=output, stderr=output
+            )
+
+    def _require_same_commit(self):
+        if self.commit and commit_of(self.root) != self.commit:
+            raise CheckoutChanged(changes_in(self.root) or "it has another commit")
+
     def _record(self, piece, row):
-        """Write a row, unless the checkout has changed meanwhile. Drop the rows of pieces that are gone."""
+        """Write a row, and drop those of pieces that are gone."""
+        if not self.commit:
+            return
         with self._lock:
-            if self.commit and commit_of(self.root) == self.commit:
-                rows = record.read(self.root) | {piece.name: row}
-                record.write(
-                    self.root, {each.name: rows[each.name] for each in self.pieces if each.name in rows}
-                )
+            self._require_same_commit()
+            rows = record.read(self.root) | {piece.name: row}
+            record.write(self.root, {each.name: rows[each.name] for each in self.pieces if each.name in rows})
 
 
 def _say(line):

@@ -1,6 +1,7 @@
 """`make proof` covers every task, fault, version of etcd, system and kind of installation, and fits its time."""
 
 import re
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -24,8 +25,9 @@ ROOT = Path(__file__).parents[2]
 LIMIT = 150
 """Minutes on two cores."""
 VERSIONS = (__version__, "1.0.0", "1.0.1", "2.3.4")
+PARTS = {path.parent.name for path in ROOT.glob("tests/matrix/*/test_*.py")}
 WITHOUT_A_PIECE = {
-    **dict.fromkeys(("busy", "diagnose", "kubernetes"), "the piece `alone` draws from it"),
+    **dict.fromkeys(("busy", "diagnose", "kubernetes"), "the piece `alone` may draw from it"),
     "faults": "the pieces `faults-…` run its cells",
     "uutils": "two stories run on these systems",
     "power": "its only test emulates a whole machine for seven minutes",
@@ -70,9 +72,13 @@ def test_a_named_test_exists_and_has_its_subject(subject, test):
 
 
 def test_every_part_of_the_matrix_has_a_piece():
-    parts = {path.parent.name for path in ROOT.glob("tests/matrix/*/test_*.py")}
     paths = " ".join(getattr(piece, "paths", "") for piece in PIECES)
-    assert parts - set(re.findall(r"tests/matrix/(\w+)", paths)) == WITHOUT_A_PIECE.keys()
+    assert PARTS - set(re.findall(r"tests/matrix/(\w+)", paths)) == WITHOUT_A_PIECE.keys()
+
+
+def test_the_weekly_matrix_has_every_part():
+    listed = subprocess.check_output(["make", "--silent", "parts"], cwd=ROOT, text=True).split()
+    assert set(listed) == PARTS | {"lives", "plans", "stored"}
 
 
 def test_the_recorded_minutes_fit():

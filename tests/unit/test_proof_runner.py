@@ -9,7 +9,7 @@ import pytest
 
 from tests.proof import plugin, record
 from tests.proof.pieces import OTHERS
-from tests.proof.runner import Proof, commit_of
+from tests.proof.runner import CheckoutChanged, Proof, commit_of
 from tests.reporting import NOT_APPLICABLE
 
 ROOT = Path(__file__).parents[2]
@@ -59,10 +59,17 @@ def test_a_piece_is_due_until_it_has_passed_on_this_commit(checkout):
     assert proof(checkout, *pieces).due() == [good, bad, later]
 
 
-def test_nothing_is_recorded_once_the_checkout_has_changes(checkout):
-    piece = Shell("edits", "echo more >>source")
+def test_the_proof_stops_once_the_checkout_has_changes(checkout):
+    pieces = Shell("edits", "echo more >>source", alone=True), Shell("next", "touch ran", alone=True)
+    with pytest.raises(CheckoutChanged, match="source"):
+        proof(checkout, *pieces).run(pieces)
+    assert (record.read(checkout), (checkout / "ran").exists()) == ({}, False)
+
+
+def test_no_variable_narrows_a_piece(checkout, monkeypatch):
+    monkeypatch.setenv("CASES", "1")
+    piece = Shell("whole", '[ -z "$CASES" ]')
     assert proof(checkout, piece).run([piece]) == []
-    assert (record.read(checkout), commit_of(checkout)) == ({}, "")
 
 
 def test_the_row_of_a_deleted_piece_goes(checkout):

@@ -93,22 +93,3 @@ for entry in "$1"/* "$1"/.[!.]*; do
   [ ! -e "$entry" ] || mv -- "$entry" "$3/" || exit 1
 done
 """
-
-SET_ASIDE = r"""
-active=$(systemctl show -p ActiveState --value etcd.service)
-case $active in
-  inactive | failed) ;;
-  *) echo "systemd says that etcd.service is ${active:-in no state}: it runs, or is about to" >&2; exit 73 ;;
-esac
-db=$1/member/snap/db
-if [ -e "$db" ]; then
-  flock -n "$db" true || { echo "$db is locked (flock: exit $?): by an etcd that systemd did not start" >&2; exit 73; }
-fi
-aside=moved-aside.$(date -u +%Y%m%dT%H%M%S)
-for place do
-  for entry in member wal wal.tmp; do
-    [ -e "$place/$entry" ] || continue
-    mkdir -p -- "$place/$aside" && mv -T -- "$place/$entry" "$place/$aside/$entry" || exit 1
-  done
-done
-"""

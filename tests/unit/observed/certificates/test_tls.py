@@ -27,6 +27,7 @@ from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.renewal import renew_leaves
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.tunnels import SshTunnel
+from tests.reporting import NOT_APPLICABLE
 from tests.unit.engine.preflight.host_facts import NOW, certificates, cluster
 from tests.unit.observed.certificates.tls_servers import connect_tls
 
@@ -132,7 +133,7 @@ def test_closed_connection_fails_the_handshake() -> None:
 @pytest.mark.parametrize("memory", [True, False])
 def test_no_key_files_are_left_on_disk(memory: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     if memory and not hasattr(os, "memfd_create"):
-        pytest.skip("this build of Python has no files in memory")
+        pytest.skip(f"{NOT_APPLICABLE}: this build of Python has no files in memory")
     # With files in memory, the temporary folder does not even exist, so any use of it would fail.
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path / "none" if memory else tmp_path))
     if not memory:
