@@ -205,10 +205,12 @@ class Life:
 
     def _has_valid_omissions(self, done):
         """During an open change, a task may exit 1 for members that are down, or for clients while the CA's key is lost."""
-        has_error = any(line.startswith("error:") for line in done.err.splitlines())
-        if not self.change or done.code != exit_codes.FAILED or has_error:
+        left_out = set(done.out.partition("; left out: ")[2].partition("\n")[0].split())
+        if not (self.change and done.code == exit_codes.FAILED and left_out):
             return False
-        return self.serving() != self.members or self._has_lost_ca_key()
+        down = {node.name for node in self.members} - {node.name for node in self.serving()}
+        clients = self.inventory.get("clients", {}) if self._has_lost_ca_key() else ()
+        return all(place.partition("@")[0] in clients for place in left_out - down)
 
     def _has_lost_ca_key(self):
         generation = Store.beside(load(self.here.inventory)).load()
