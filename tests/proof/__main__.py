@@ -1,6 +1,7 @@
 """Prove this commit: `make proof`. With names, run only those pieces, also if they have passed. See README.md here."""
 
 import argparse
+import math
 import sys
 from pathlib import Path
 
@@ -15,7 +16,7 @@ ROOT = Path(__file__).parents[2]
 
 def main():
     by_name = {piece.name: piece for piece in PIECES}
-    parser = argparse.ArgumentParser(prog="make proof", description=__doc__)
+    parser = argparse.ArgumentParser(prog="make proof", usage='make proof [PIECE="NAME …"] [WORKERS=N]')
     parser.add_argument("names", nargs="*", choices=by_name, metavar="PIECE")
     parser.add_argument("--workers", type=int, default=2)
     arguments = parser.parse_args()
@@ -43,7 +44,7 @@ def main():
 
 
 def _minutes(proof, pieces):
-    return round(record.minutes_of(pieces, record.read(ROOT), proof.workers))
+    return math.ceil(record.minutes_of(pieces, record.read(ROOT), proof.workers))
 
 
 if __name__ == "__main__":
@@ -52,5 +53,5 @@ if __name__ == "__main__":
     except CheckoutChanged as changes:
         sys.exit(f"stopped, because the checkout has changed. Commit or undo this:\n{changes}")
     except KeyboardInterrupt:
-        print("stopped: `make proof` goes on from here")
+        print("stopped: `make proof` runs the pieces that have not passed on this commit")
         sys.exit(exit_codes.INTERRUPTED)

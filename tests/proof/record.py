@@ -18,7 +18,7 @@ class Row:
 def read(root):
     path = root / PATH
     lines = path.read_text("utf-8").splitlines() if path.exists() else []
-    fields = (line.split("\t") for line in lines)
+    fields = (line.split() for line in lines if line.strip())
     return {name: Row(commit, float(minutes)) for name, commit, minutes in fields}
 
 
@@ -29,4 +29,6 @@ def write(root, rows):
 
 def minutes_of(pieces, rows, workers):
     """Estimate how long the pieces take together."""
-    return sum(rows.get(piece.name, Row()).minutes / (1 if piece.alone else workers) for piece in pieces)
+    alone = [rows.get(piece.name, Row()).minutes for piece in pieces if piece.alone]
+    shared = [rows.get(piece.name, Row()).minutes for piece in pieces if not piece.alone]
+    return sum(alone) + max([sum(shared) / workers, *shared])

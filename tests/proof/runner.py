@@ -77,9 +77,10 @@ class Proof:
         _say(f"{piece.name:<28} begins; its output is in {log}")
         began = time.monotonic()
         code = self._call(piece.command(folder / "files"), log)
+        if code == 0 or self._stopped:
+            shutil.rmtree(folder)
         minutes = (time.monotonic() - began) / 60
         if code == 0:
-            shutil.rmtree(folder)
             _say(f"{piece.name:<28} passed in {minutes:.1f} min")
             self._record(piece, Row(self.commit, minutes))
         elif not self._stopped:

@@ -80,8 +80,10 @@ def test_the_row_of_a_deleted_piece_goes(checkout):
 
 
 def test_only_pieces_that_share_the_machine_count_half():
-    rows = {"one": record.Row(minutes=10), "two": record.Row(minutes=4)}
-    assert record.minutes_of([Shell("one"), Shell("two", alone=True)], rows, workers=2) == 9
+    rows = {"long": record.Row(minutes=10), "quiet": record.Row(minutes=4)}
+    long, quiet = Shell("long"), Shell("quiet", alone=True)
+    assert record.minutes_of([long, long, long, quiet], rows, workers=2) == 19
+    assert record.minutes_of([long], rows, workers=2) == 10
 
 
 def test_each_test_is_drawn_for_the_first_text_that_it_has():
