@@ -5,7 +5,7 @@ What differs from one computer to the next is left out. Any value that could be 
 
 import hashlib
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import asdict
 
 from ...values.quantities import exact_size
@@ -69,6 +69,12 @@ def address_key(node: str, address: str) -> str:
 def node_of_address(key: str) -> str:
     """Name the node of an `address_key`; empty for any other key."""
     return key.removeprefix(ADDRESS).rpartition(".")[0] if key.startswith(ADDRESS) else ""
+
+
+def without_addresses(names: str, keys: Iterable[str]) -> str:
+    """Drop those of the hashed `names` that have an `address_key`. `readdress` keeps a former address as a name."""
+    addresses = {key.rpartition(".")[2] for key in keys if key.startswith(ADDRESS)}
+    return " ".join(name for name in names.split() if name not in addresses)
 
 
 def recipient_key(recipient: str) -> str:

@@ -198,6 +198,8 @@ class Recorder:
                 keys |= {key for key in (*self._summary, *edited) if key.startswith(OF_NODES)}
             if keys or self._policy.task == "readdress":
                 keys |= {key for key in self._summary.keys() ^ edited.keys() if key.startswith(ADDRESS)}
+            if self._policy.task == "readdress":
+                keys.add("pki.names")
             if edited["version"] != self._summary["version"]:  # the default settings depend on the version
                 keys |= {key for key in (*self._summary, *edited) if key.startswith(("version", "settings."))}
             if self._policy.task == "backup.schedule":

@@ -4,7 +4,7 @@ A task that restarts a member writes its whole unit, from the inventory. To refu
 all members. So that is a danger. A restore or a recovery has none: its new cluster can only come from the inventory.
 """
 
-from ...desired.inventory.summary import summary
+from ...desired.inventory.summary import summary, without_addresses
 from ...engine.session.session import Session
 from ...engine.session.task_policy import TaskPolicy
 from ...plan.step import Plan
@@ -47,6 +47,8 @@ def _edited_keys(session: Session) -> set[str]:
     recorded = {key: entry.value for key, entry in applied.items() if entry.value}
     if cluster.auth is None:  # it stays as it is
         recorded.pop("auth", None)
+    for values in (ours, recorded):
+        values["pki.names"] = without_addresses(values.get("pki.names", ""), applied)
     keys = (key for key in ours.keys() | recorded.keys() if key.startswith(_IN_A_MEMBER))
     return {key for key in keys if ours.get(key) != recorded.get(key)}
 

@@ -23,17 +23,6 @@ def with_expired_leaves(make_deployment: DeploymentFactory) -> Deployment:
     return make_deployment(born=days_ago(300), pki="leaf_days: 299, ca_days: 3000")
 
 
-def test_a_renewal_applies_no_edited_address(make_deployment: DeploymentFactory) -> None:
-    deployment = make_deployment()
-    served = deployment.served_certificates()
-    *others, n3 = deployment.cluster.nodes
-    deployment.cluster = replace(deployment.cluster, nodes=(*others, replace(n3, address="10.1.0.3")))
-    with pytest.raises(Refused) as refusal:
-        deployment.rotate(FORCED)
-    assert refusal.value.host_codes == {"n3": "members-differ"}
-    assert deployment.served_certificates() == served
-
-
 def test_rollback_restores_the_previous_leaves_without_a_restart(make_deployment: DeploymentFactory) -> None:
     deployment = make_deployment()
     first = deployment.served_certificates()  # the certificates that each running member presents

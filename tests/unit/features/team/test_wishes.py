@@ -74,6 +74,7 @@ def test_a_renewal_by_hand_refuses_an_edited_address(site, is_away):
         site.world.site.take_away("n1")
     assert refusal(site, "rotate-certs") == "refused"
     assert "`readdress" in site.terminal.transcript[-1]
+    assert '"n1": "members-differ"' in site.terminal.transcript[-1]
 
 
 def test_a_renewal_by_hand_applies_a_name_but_takes_back_another_folder_s_only_if_allowed(site):
@@ -90,6 +91,13 @@ def test_a_node_s_own_values_come_and_go_with_it(site):
     site.write("cron", {"nodes": {"n4": n4}})
     for line in ("add-node --name n4", "remove-node --name n4", "rotate-certs --ca"):
         assert site.script(line).code == 0, site.terminal.transcript[-1]
+
+
+@pytest.mark.parametrize(("name", "is_stray"), [("10.0.0.3", False), ("etcd.example", True)])
+def test_the_former_address_that_an_interrupted_readdress_has_kept_is_no_edit(site, name, is_stray):
+    site.write("cron", {"nodes": {"n3": {"address": "10.1.0.3", "names": [name]}}})
+    answer = site.script("readdress -o json")
+    assert answer.json().get("error_code") == ("applies-edits" if is_stray else None), answer
 
 
 def test_an_edit_stays_undeployed_although_a_new_member_was_allowed_to_get_it(site):
