@@ -11,7 +11,7 @@
 
 # $1 a file, $2 the offset, $3 the number of bytes. For `$(…)` only: it ends its shell.
 read_bytes() {
-  exec dd if="$1" skip="$2" count="$3" bs=32768 iflag=nofollow,nonblock,skip_bytes,count_bytes status=none
+  exec dd if="$1" skip="$2" count="$3" bs=32768 iflag=fullblock,nofollow,nonblock,skip_bytes,count_bytes status=none
 }
 
 # $1 a folder that was moved aside

@@ -98,7 +98,7 @@ environment_files() {
     esac
     [ -f "$path" ] || continue
     printf '%s\n' "variables=$named|$path"
-    dd if="$path" bs=1M count=1 iflag=nonblock status=none | grep -a "$wanted" | sed 's/^/|/'
+    dd if="$path" bs=1M count=1 iflag=fullblock,nonblock status=none | grep -a "$wanted" | sed 's/^/|/'
   done
   unset IFS
 }

@@ -178,6 +178,13 @@ def test_every_script_has_a_header() -> None:
     assert {name for name in SCRIPT_NAMES if not header.match(TEXTS[name])} == set()
 
 
+def test_every_dd_that_prints_reads_whole_blocks() -> None:
+    """Otherwise the `dd` of uutils before 0.6 drops the rest of a block that a pipe does not take at once."""
+    copies = [words for name in TEXTS for words in re.findall(r"\bdd .*", code(name)) if " of=" not in words]
+    assert len(copies) > 5
+    assert [words for words in copies if "fullblock" not in words] == []
+
+
 def test_read_only_commands_use_scripts_declared_to_write_nothing() -> None:
     reading = {
         loaded_script_name(call.args[0]) for _, call in commands() if "writes=False" in ast.unparse(call)

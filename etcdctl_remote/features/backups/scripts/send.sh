@@ -5,4 +5,4 @@
 
 . lib/as_owner.sh
 
-as_owner "$1" dd if="$1/$2" bs=1M iflag=nofollow,nonblock status=none
+as_owner "$1" dd if="$1/$2" bs=1M iflag=fullblock,nofollow,nonblock status=none
