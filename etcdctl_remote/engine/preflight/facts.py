@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...desired.layout import Layout
-from ...observed.connectivity.firewall import Rules
+from ...observed.connectivity.firewall import SERVICES, Rules
 from ...observed.connectivity.sockets import Socket, as_address, parse
 from ...observed.host.answer import basics
 from ...observed.host.unit_state import UnitState
@@ -17,7 +17,7 @@ from ...remote.host import Host
 from ...remote.sudo_log import Recording, parse_recording
 from ...scripts import sections
 from ...values import untrusted
-from .facts_command import FIREWALLS, command
+from .facts_command import command
 from .needrestart import restarts_etcd
 from .packages import Package, read_packages
 
@@ -272,13 +272,12 @@ def _with_resources(facts: Facts, cluster: ClusterSpec, by_section: Sections) ->
 
 
 def _with_network(facts: Facts, by_section: Sections) -> Facts:
-    firewall_states = zip(FIREWALLS, by_section["firewalls"], strict=False)
     return replace(
         facts,
         addresses=tuple((words[0], words[1]) for words in _words(by_section, "addresses") if len(words) > 1),
         names={words[0]: tuple(dict.fromkeys(words[1:])) for words in _words(by_section, "names")},
         etc_hosts_lines=tuple(_numbered_line(line) for line in by_section["hosts"]),
-        firewalls=frozenset(name for name, activity in firewall_states if activity == "active"),
+        firewalls=SERVICES.intersection(by_section["firewalls"]),
         proxies=tuple(by_section["proxies"]),
     )
 

@@ -19,7 +19,6 @@ NEEDED = (
 )
 """The commands that any part of a deploy runs on a host."""
 OPTIONAL = "bash ip systemd-socket-activate"
-FIREWALLS = ("ufw", "firewalld")
 
 
 def host_names(cluster: ClusterSpec) -> tuple[str, ...]:
@@ -53,7 +52,6 @@ def command(cluster: ClusterSpec) -> Command:
         " ".join(host_names(cluster)),
         f"{NEEDED} ip" if any(node.interface or node.dns_name for node in cluster.nodes) else NEEDED,
         OPTIONAL,
-        " ".join(FIREWALLS),
         " ".join(sandbox_paths(cluster)),
         "|".join(sandbox.OPTIONS),
     )

@@ -30,7 +30,7 @@ _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_-]{0,63}")
 _TARGET = re.compile(r" -[jg] (\S+)")
 _NON_FINAL = frozenset(("", "ACCEPT", "RETURN", "LOG", "NFLOG", "MARK", "CONNMARK"))
 """Rule targets that neither drop a packet nor jump into another chain."""
-_SERVICES = frozenset(("ufw", "firewalld"))
+SERVICES = frozenset(("ufw", "firewalld"))
 """Firewall services that keep their rules in their own chains."""
 
 
@@ -43,7 +43,7 @@ class Rules:
     chains: tuple[tuple[str, str, str, str], ...] = ()
     """Chains of nftables that may drop something: family, table, name, side."""
     services: frozenset[str] = frozenset()
-    """Those of `_SERVICES` that are active."""
+    """Those of `SERVICES` that are active."""
 
 
 @dataclass(frozen=True)
@@ -87,7 +87,7 @@ def read(lines: Iterable[str]) -> Rules:
         program, _, rest = line.partition(" ")
         if program in ("iptables", "ip6tables"):
             tables.setdefault(program, []).append(rest)
-        elif program == "service" and rest in _SERVICES:
+        elif program == "service" and rest in SERVICES:
             services.add(rest)
         elif program == "nft" and len(words := rest.split()) == 4 and all(map(_NAME.fullmatch, words)):
             family, table, chain, side = words

@@ -1,12 +1,13 @@
 #!/bin/sh
 # Print what the checks before a deploy need to know of a host, in sections.
 # Arguments: those of `lib/layout.sh`; $1 etcd's user, $2 a pattern for listeners in /proc/net/tcp, $3 names to resolve,
-# $4 needed commands, $5 optional ones, $6 units of firewalls, $7 paths that the sandbox affects, $8 a pattern for its
+# $4 needed commands, $5 optional ones, $6 paths that the sandbox affects, $7 a pattern for its
 # options. Lists are separated by blanks.
 # Writes: nothing.
 
 . lib/basics.sh
 . lib/closed.sh
+. lib/firewalls.sh
 . lib/layout.sh
 . lib/packaged.sh
 . lib/recorded.sh
@@ -181,8 +182,7 @@ describe_names() {
 
 describe_restrictions() {
   section firewalls
-  # shellcheck disable=SC2086 # a list
-  systemctl is-active $firewalls 2>/dev/null
+  print_firewalls
   section proxies
   systemctl show-environment 2>/dev/null | sed -n 's/^\([a-zA-Z]*_[pP][rR][oO][xX][yY]\)=.*/\1/p'
   section fapolicyd
@@ -206,9 +206,8 @@ listening=$2
 names=$3
 needed=$4
 optional=$5
-firewalls=$6
-sandboxed=$7
-sandbox_keys=$8
+sandboxed=$6
+sandbox_keys=$7
 ask_systemd 2>/dev/null
 basics
 [ "$pid" = 0 ] || {

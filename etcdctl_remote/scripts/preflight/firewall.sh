@@ -3,9 +3,9 @@
 # Arguments: none.
 # Writes: nothing.
 
-for service in ufw firewalld; do
-  ! systemctl is-active -q "$service" 2>/dev/null || echo "service $service"
-done
+. lib/firewalls.sh
+
+print_firewalls | sed 's/^/service /'
 for tables in iptables ip6tables; do
   $tables-save 2>/dev/null | sed -n '/^[*]filter/,/^COMMIT/p' | grep -E '^(:|-A )(INPUT|OUTPUT) ' | head -n 300 |
     sed "s/^/$tables /"

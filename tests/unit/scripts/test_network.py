@@ -6,6 +6,8 @@ calls of all fakes. `host.run(script, *arguments)` runs a script, and returns it
 
 import socket
 
+import pytest
+
 from tests.ports import free_port
 from tests.shells import runs
 from tests.waiting import PATIENCE
@@ -53,6 +55,20 @@ def test_firewall_script_lists_the_chains_that_may_drop_packets(host: Programs) 
         "nft", r"printf 'table inet t {\n chain in {\n type filter hook input\n a drop\n b drop\n }\n}\n'"
     )
     assert host.run("preflight/firewall") == (0, "iptables :INPUT DROP\nnft inet t in INPUT\n", "")
+
+
+@pytest.mark.parametrize(
+    ("enabled", "has_rules", "filters"), [("no", False, False), ("yes", False, False), ("yes", True, True)]
+)
+@runs()
+def test_ufw_counts_only_while_it_filters(host: Programs, tmp_path, enabled, has_rules, filters) -> None:
+    """On a stock Ubuntu its unit is active, and it is switched off."""
+    settings = tmp_path / "ufw.conf"
+    settings.write_text(f"ENABLED={enabled}\n")
+    host.add("systemctl", '[ "$3" = ufw ]')
+    host.add("iptables", "true" if has_rules else "false")
+    output = host.run("preflight/firewall", swapped={"/etc/ufw/ufw.conf": settings}).stdout
+    assert ("service ufw" in output) is filters
 
 
 @runs("preflight/connections")
