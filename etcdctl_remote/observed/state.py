@@ -153,7 +153,7 @@ class HostState:
     """The member list by a linearizable read through this member; None if that read failed."""
     members_error: str = ""
     zombies: tuple[Member, ...] = ()
-    """Former members that this member lists too. They are left out of `members`: see `diagnosis/member_lists.py`."""
+    """Former members that this member lists too. `members` has them only if they vote: see `diagnosis/member_lists.py`."""
     listed_by: tuple[int, int] | None = None
     """The cluster id and member id of the member that returned `members`."""
     wire: Wire | None = None

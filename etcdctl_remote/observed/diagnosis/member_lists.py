@@ -5,6 +5,8 @@ of 3.4 and patches before 3.5.26 did not keep up to date (etcd-io/etcd#20967, #1
 members back into the list. These *zombies* are unknown to raft: they have no vote, and the quorum does not count them.
 The v2 store lacks them too, so their removal crashes every member, at each start again.
 
+3.7 takes raft's voters from the database too. There a zombie is a dead member like any other, and can be removed.
+
 An observation keeps zombies apart from the members, in `HostState.zombies`. Only a rebuild writes both lists anew.
 """
 
@@ -20,6 +22,9 @@ from ..member.matching import member_of
 from ..member.member_state import Member
 from ..state import ClusterState, HostState
 
+_LISTS_ZOMBIES = Version(3, 6, 0)
+_COUNTS_ZOMBIES = Version(3, 7, 0)
+
 
 def lists_member_without_node(cluster: ClusterSpec, state: ClusterState) -> bool:
     """Whether some list has a member that no node runs. Only such a member can be a zombie."""
@@ -28,23 +33,39 @@ def lists_member_without_node(cluster: ClusterSpec, state: ClusterState) -> bool
 
 
 def without_zombies(state: ClusterState, in_raft: Collection[int]) -> ClusterState:
-    """Move the zombies out of each host's lists. `in_raft` are the members by the leader's raft; empty if unknown."""
-    hosts = {
-        name: _without_zombies(host, _zombie_ids(state, host, in_raft)) for name, host in state.hosts.items()
+    """Move the zombies out of each host's lists. `in_raft` are the members by the leader's raft; empty if unknown.
+
+    While only some members run 3.7, a zombie is both: they count its vote, and its removal crashes the others.
+    """
+    versions = {
+        name: Version.parse_leading(status.version)
+        for name, status in state.endpoints.items()
+        if status.version
     }
-    versions = (
-        Version.parse_leading(status.version) for status in state.endpoints.values() if status.version
-    )
-    reads_database = any(version >= Version(3, 6, 0) for version in versions)
-    return replace(state, hosts=hosts, may_have_zombies=reads_database and not in_raft)
+    counting = {name for name, version in versions.items() if version >= _COUNTS_ZOMBIES}
+    if counting == versions.keys():
+        return state
+    if state.leader in counting:
+        in_raft = ()
+    hosts = {
+        name: _with_zombies(host, _zombie_ids(state, host, in_raft)) for name, host in state.hosts.items()
+    }
+    if not counting:
+        hosts = {name: _without_their_votes(host) for name, host in hosts.items()}
+    lists_zombies = max(versions.values()) >= _LISTS_ZOMBIES
+    return replace(state, hosts=hosts, may_have_zombies=lists_zombies and not in_raft)
 
 
-def _without_zombies(host: HostState, ids: Collection[int]) -> HostState:
+def _with_zombies(host: HostState, ids: Collection[int]) -> HostState:
+    return replace(host, zombies=tuple(member for member in host.members or () if member.id in ids))
+
+
+def _without_their_votes(host: HostState) -> HostState:
+    ids = {zombie.id for zombie in host.zombies}
     return replace(
         host,
         members=host.members and tuple(member for member in host.members if member.id not in ids),
         own_members=tuple(member for member in host.own_members if member.id not in ids),
-        zombies=tuple(member for member in host.members or () if member.id in ids),
     )
 
 
@@ -95,7 +116,7 @@ def _describe_zombies(state: ClusterState) -> tuple[str, ...]:
     if not zombies:
         return ()
     return (
-        f"the member list on {join_words(nodes)} has {pluralize(len(zombies), 'former member')} without a vote "
+        f"the member list on {join_words(nodes)} has {pluralize(len(zombies), 'former member')} "
         f"({', '.join(zombies)})",
         "These are the zombie members of a known bug, etcd-io/etcd#20967: etcd 3.6 reads an outdated copy of the list, "
         "as left by a restore with etcdctl 3.4",

@@ -32,6 +32,25 @@ def listing(*extra, on=NAMES):
     return ClusterState(healthy_hosts() | {name: serving_host(name, (*extra, *LIST)) for name in on})
 
 
+def with_one_zombie(upgraded, asks_raft):
+    """Observe a cluster in which these members run 3.7. The leader is n1."""
+    listed = (FORMER[0], *LIST)
+    hosts = {
+        name: serving_host(name, listed, version="3.7.5" if name in upgraded else "3.6.18") for name in NAMES
+    }
+    in_raft = {*IN_RAFT, FORMER[0].id} if "n1" in upgraded else IN_RAFT
+    return without_zombies(ClusterState(hosts), in_raft if asks_raft else ())
+
+
+@pytest.mark.parametrize("asks_raft", [True, False])
+@pytest.mark.parametrize("upgraded", [(), ("n1",), ("n2", "n3"), NAMES])
+def test_a_zombie_votes_once_any_member_runs_3_7_and_is_removed_once_all_do(upgraded, asks_raft):
+    status = status_of(with_one_zombie(upgraded, asks_raft).hosts)
+    assert status.tolerates == (0 if upgraded else 1)
+    assert (f"remove-node --name {FORMER[0].id:x}" in " ".join(status.advice)) == (upgraded == NAMES)
+    assert ("wrong-member-list" in {advice.code for advice in status.advice}) == (upgraded != NAMES)
+
+
 @pytest.mark.parametrize("in_raft", [IN_RAFT, ()], ids=["by raft", "by their URLs"])
 @pytest.mark.parametrize("on", [("n3",), ("n2", "n3"), NAMES])
 def test_zombies_are_named_and_do_not_count_for_the_quorum(on, in_raft):
