@@ -31,9 +31,14 @@ def diverges_when_killed(version: Version) -> bool:
     return has_problem(KILLED_DEFRAG_BUG, version)
 
 
+def fixable(version: Version) -> list[Advisory]:
+    """List a version's problems that some release has fixed. The others are no reason to choose another version."""
+    return [advisory for advisory in ADVISORIES if advisory.affects(version) and advisory.fixed]
+
+
 def known_issues(version: Version) -> tuple[str, ...]:
     """Describe a version's lesser problems (those not marked `avoid`), each with its fix. Vulnerabilities come first."""
-    hits = [advisory for advisory in ADVISORIES if advisory.affects(version) and not advisory.avoid]
+    hits = [advisory for advisory in fixable(version) if not advisory.avoid]
     return tuple(
         f"known issue in etcd {version}: {advisory.what} ({advisory.name}{_fixed_in(advisory.nearest_fix(version))})"
         for advisory in sorted(hits, key=lambda advisory: not advisory.security)

@@ -226,6 +226,13 @@ ADVISORIES: tuple[Advisory, ...] = (
         "3.5.31 3.6.12",
     ),
     _bug(
+        "#23079",
+        "the timeouts of connections between members are not applied",
+        "3.5.0-3.5.36 3.6.0-3.6.17 3.7.0-3.7.4",
+        "3.5.37 3.6.18 3.7.5",
+    ),
+    _bug("#22652", "a leader that has removed itself gives stale reads", "3.5.0-3.5.35", "3.5.36"),
+    _bug(
         "end of life",
         "etcd 3.4 gets no more fixes",
         f"3.4.0-{END_OF_3_4}",
@@ -296,5 +303,12 @@ ADVISORIES: tuple[Advisory, ...] = (
         f"3.4.0-{END_OF_3_4} 3.5.0-3.5.36 3.6.0-3.6.17",
         "3.5.37 3.6.18",
         "etcd's source, mkGteRange",
+    ),
+    _vuln(
+        "#23150",
+        "with auth, a client whose certificate has no common name can act as the user that the server's certificate names",
+        "3.5.0-3.5.37 3.6.0-3.6.18 3.7.0-3.7.5",
+        "",
+        "etcd-io/etcd #23150 to #23152",
     ),
 )

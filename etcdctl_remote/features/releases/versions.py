@@ -171,18 +171,16 @@ def _upgrade_advice(running: dict[str, Version], desired: Version) -> Iterator[C
         fix = _command_for(running, newest_patch if maintained else versions.newest("3.5"))
         yield Coded("security-holes", f"to fix known security holes: {fix}")
     if clean := _next_bug_free(min(in_use), highest):
-        yield Coded(
-            "known-bugs", f"to fix all advisories in the built-in list: {_command_for(running, clean)}"
-        )
+        yield Coded("known-bugs", f"to fix all advisories that have a fix: {_command_for(running, clean)}")
 
 
 def _next_bug_free(low: Version, high: Version) -> Version | None:
-    """Return the next version without advisories; None if it already runs, or if there is none."""
-    if low == high and not advisories.find_hits({"": low}):  # `find_hits` wants a node's name; none is needed
+    """Return the next version without an advisory that has a fix; None if it already runs, or if there is none."""
+    if low == high and not advisories.fixable(low):
         return None
     newest = (versions.newest(line) for line in versions.minor_versions())
     return min(
-        (version for version in newest if version >= high and not advisories.find_hits({"": version})),
+        (version for version in newest if version >= high and not advisories.fixable(version)),
         default=None,
     )
 

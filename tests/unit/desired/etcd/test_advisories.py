@@ -24,10 +24,10 @@ def test_advisory_ranges_and_fixed_versions_are_consistent(advisory: Advisory) -
     assert len({Version.parse(low).minor_version for low, _ in advisory.ranges}) == len(advisory.ranges)
 
 
-def test_newest_supported_releases_have_no_security_advisory() -> None:
+def test_newest_supported_releases_have_every_security_fix() -> None:
     for minor in versions.FIRST_SAFE_PATCH:  # its keys are the maintained minor versions
         hits = advisories.find_hits({"n1": versions.newest(minor)})
-        assert not [hit for hit in hits if hit.advisory.security], minor
+        assert not [hit for hit in hits if hit.advisory.security and hit.advisory.fixed], minor
 
 
 @pytest.mark.parametrize("release", ["3.4.45", "3.5.16", "3.5.30", "3.6.0"])
@@ -53,6 +53,9 @@ def test_no_advisory_of_flags_that_are_never_set(release: str) -> None:
         ("#20286", "3.4.37 3.5.21 3.6.1", "3.4.38 3.5.22 3.6.2"),
         ("#18842", "3.4.34 3.5.16", "3.4.35 3.5.17 3.6.0"),
         ("#21736", "3.4.45 3.5.30 3.6.11", "3.5.31 3.6.12 3.7.0"),
+        ("#23079", "3.5.36 3.6.17 3.7.4", "3.4.45 3.5.37 3.6.18 3.7.5"),
+        ("#22652", "3.5.35", "3.5.36 3.6.0"),
+        ("#23150", "3.5.37 3.6.18 3.7.5", "3.5.38 3.6.19 3.7.6"),
         ("message order", "3.7.0 3.7.2", "3.6.18 3.7.3"),
         (advisory_table.OLD_LOG_CRASH_BUG, "3.7.0 3.7.3", "3.6.18 3.7.4"),
     ],

@@ -10,6 +10,7 @@ from datetime import date
 
 import pytest
 
+from etcdctl_remote.desired.etcd import advisories
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import ConnectionLost, Refused, Unreachable
 from etcdctl_remote.features.releases import upgrade
@@ -24,7 +25,7 @@ from tests.simulation.fake_hosts import CannedHost, cluster_spec, fake_session
 from tests.simulation.machine import Machine
 from tests.simulation.releases import reload_inventory
 
-TO_FIX_ALL = "to fix all advisories in the built-in list: "
+TO_FIX_ALL = "to fix all advisories that have a fix: "
 SITE = PublishedPatches("https://mirror.example")  # a release site that has no newer patch
 
 
@@ -43,11 +44,11 @@ def test_report_lists_advisories_and_the_upgrade_commands(deploy_release: Deploy
     assert document["newest"] == {"3.4": "3.4.45", "3.5": "3.5.37", "3.6": "3.6.18", "3.7": "3.7.5"}
     assert "CVE-2026-73500" in str(versions_table(report, SITE))
 
-    # After the advised upgrade, nothing is left to report.
+    # After the advised upgrade, only the problem without a fix is left.
     consent = unattended_consent(deployment.shown, dry_run=False, confirm=deployment.cluster.name)
     upgrade.upgrade(reload_inventory(deployment).session(), consent, upgrade.UpgradeRequest(Version(3, 7, 5)))
     after = look_up_versions(reload_inventory(deployment).session())
-    assert (after.hits, after.advice) == ((), ())
+    assert ([hit.advisory.fixed for hit in after.hits], after.advice) == ([()], ())
 
 
 @pytest.mark.parametrize(
@@ -66,7 +67,7 @@ def test_advisory_fixed_only_in_the_next_minor_version_gets_advice(
         zip(deployment.world.releases.runs, map(Version.parse, running), strict=True)
     )
     report = look_up_versions(deployment.session())
-    assert [hit.advisory.name for hit in report.hits] == ["#18667"]
+    assert [hit.advisory.name for hit in report.hits] == ["#23150", "#18667"]
     assert report.advice[-1] == advice
 
 
@@ -178,8 +179,9 @@ def test_unreachable_node_is_listed_in_no_advisory() -> None:
 # `clean` says whether the report may claim that no advisory applies. The built-in list ends at 3.7.5.
 @pytest.mark.parametrize(("runs", "clean"), [("3.7.5", True), ("3.7.6", False), ("3.8.0", False)])
 def test_a_version_newer_than_the_table_is_never_called_clean(
-    deploy_release: DeploymentFactory, runs: str, clean: bool
+    deploy_release: DeploymentFactory, runs: str, clean: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(advisories, "ADVISORIES", ())
     deployment = deploy_release("3.7.5")
     deployment.world.releases.runs["n2"] = Version.parse(runs)
     report = look_up_versions(deployment.session())
