@@ -129,6 +129,8 @@ class _Check:
             yield f"the way from the container of {name} to its host"
         if any(reached.url.has_tls for reached in usable):
             yield f"a handshake with {name}'s own key and TLS library"
+            if not settings.checks_name:
+                yield f"whether {name} is 5.0 or newer: older versions ignore `verify` and `verify_hostname`"
             if settings.key.value and not tls.key_was_compared:
                 yield "whether that key fits its certificate, which needs openssl on the host"
             if (settings.ca.value and not tls.trusted) or (settings.certificate.value and not tls.chain):

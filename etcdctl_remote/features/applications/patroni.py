@@ -1,4 +1,4 @@
-"""Read Patroni's settings for etcd as Patroni does. Source: patroni/config.py and dcs/etcd.py, 3.0 to 4.1.
+"""Read Patroni's settings for etcd as Patroni does. Source: patroni/config.py and dcs/etcd.py, 3.0 to 5.0.
 
 Its files hold passwords. So no message quotes a file, a parser's error or a value that we do not understand.
 """
@@ -26,7 +26,7 @@ _STORES = ("consul", "etcd", "etcd3", "exhibitor", "kubernetes", "raft", "zookee
 _APIS = {"etcd": Api.V2, "etcd3": Api.GATEWAY}
 _VARIABLE = re.compile(  # as in PATRONI_ETCD3_HOSTS
     r"PATRONI_(?P<store>[A-Z0-9]+)_"
-    r"(?P<key>HOSTS?|PORT|USE_PROXIES|PROTOCOL|SRV|URL|PROXY|CACERT|CERT|KEY|USERNAME|PASSWORD)"
+    r"(?P<key>HOSTS?|PORT|USE_PROXIES|PROTOCOL|SRV|URL|PROXY|CACERT|CERT|KEY|VERIFY|VERIFY_HOSTNAME|USERNAME|PASSWORD)"
 )
 _WHOLE_YAML_VARIABLE = "PATRONI_CONFIGURATION"  # without a file, it counts in place of all other variables
 _DEFAULT_PORT = 2379
@@ -185,6 +185,8 @@ def _variable_value(key: str, value: str) -> object:
         return re.findall(r"\[[0-9A-Fa-f:.]+\]:[0-9]+|(?!-)[^\s,'\"\[\]]+", value)
     if key == "use_proxies":
         return value.lower() in ("on", "true", "yes", "1")
+    if key in ("verify", "verify_hostname"):
+        return value.lower() not in ("off", "false", "no", "0")
     return value
 
 
@@ -203,6 +205,7 @@ def _etcd_settings(section: _Section) -> EtcdSettings:
     if not urls:
         raise _invalid_endpoints(section, key)
     ca_setting = "cacert" if section.text("cacert") or not section.text("ca_cert") else "ca_cert"
+    checks_ca = bool(section.values.get("verify", True))
     certificate = section.with_value("cert")
     private_key = section.with_value("key")
     key_file = private_key.value or certificate.value  # without `key`, the certificate's file holds the key
@@ -213,12 +216,14 @@ def _etcd_settings(section: _Section) -> EtcdSettings:
         urls,
         endpoints=section.setting(key),
         scheme=section.setting(key if is_url else "protocol"),
-        ca=section.with_value(ca_setting),
+        ca=section.with_value(ca_setting) if checks_ca else section.setting(ca_setting),
         certificate=certificate,
         key=replace(private_key, value=key_file if certificate.value else ""),  # unused without `cert`
         user=user,
         has_password=has_password,
         needs_root_ca=True,
+        checks_ca=checks_ca,
+        checks_name=checks_ca and bool(section.values.get("verify_hostname", True)),
         follows_members=not (key == "proxy" or section.values.get("use_proxies")),
     )
 

@@ -29,8 +29,8 @@ from .settings import EtcdSettings, client_fault
 from .tls_files import ClientTlsFiles
 
 
-def server_faults(reached: ReachedMember) -> Iterator[Finding]:
-    """Yield what every client rejects in the member's certificate, whichever CAs it trusts."""
+def server_faults(reached: ReachedMember, *, checks_name: bool = True) -> Iterator[Finding]:
+    """Yield what a client rejects in the member's certificate, whichever CAs it trusts."""
     if not reached.chain:
         return
     leaf = reached.chain[0]
@@ -45,7 +45,7 @@ def server_faults(reached: ReachedMember) -> Iterator[Finding]:
             run("rotate-certs") if ours else "renew it", "if that time is wrong, set the clock instead"
         )
         yield client_fault("certificate-expired", problem, fix)
-    if not valid_for(leaf, reached.url.host):
+    if checks_name and not valid_for(leaf, reached.url.host):
         names = untrusted.quotable(join_words(sorted(leaf.names)), 300)
         problem = f"the certificate of {node} lacks {reached.url.host}. It is valid for {names or 'no name'}"
         if_ours = by_hand(f"add it to `nodes.{node}.names`").also(run("deploy"))
@@ -71,8 +71,9 @@ class ApplicationAccess(ReachedMember):
         if unloadable := self.tls.fault_at(self.url):
             yield unloadable
         elif self.url.has_tls:
-            yield from self._trust_faults()
-            yield from server_faults(self)
+            if self.settings.checks_ca:
+                yield from self._trust_faults()
+                yield from server_faults(self, checks_name=self.settings.checks_name)
             yield from self._certificate()
         yield from self._api()
         yield from self._login()

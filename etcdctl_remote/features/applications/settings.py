@@ -69,6 +69,9 @@ class EtcdSettings:
     """Whether the application uses `urls` only to ask for the members' advertised URLs, and then connects to those."""
     needs_root_ca: bool = False
     """Whether its CA file may need the root CA, because an intermediate one is not enough, as in Python before 3.13."""
+    checks_ca: bool = True
+    """Whether it checks who has signed the member's certificate, and its dates."""
+    checks_name: bool = True
     always_loads_files: bool = False
     """Whether it loads its TLS files even for http."""
     proxies: Mapping[str, str] = field(default_factory=dict, repr=False)

@@ -92,6 +92,21 @@ def test_a_setting_has_its_file_and_line(tmp_path, encode):
     assert settings.key.value == "both.pem"  # without `key`, the certificate's file holds the key
 
 
+@pytest.mark.parametrize(
+    ("line", "variables", "checks"),
+    [
+        ("", {}, (True, True, "/ca")),
+        ("verify: false", {}, (False, False, "")),
+        ("verify_hostname: false", {}, (True, False, "/ca")),
+        ("", {"PATRONI_ETCD3_VERIFY_HOSTNAME": "off"}, (True, False, "/ca")),
+        ("verify: false", {"PATRONI_ETCD3_VERIFY": "on"}, (True, True, "/ca")),
+    ],
+)
+def test_what_patroni_checks_of_a_certificate(tmp_path, line, variables, checks):
+    settings = read_patroni(tmp_path, f"etcd3:\n  host: a\n  cacert: /ca\n  {line}", **variables)
+    assert (settings.checks_ca, settings.checks_name, settings.ca.value) == checks
+
+
 def test_the_files_of_a_directory_are_merged_by_name_and_variables_win(tmp_path):
     (tmp_path / "1.yml").write_text("etcd: {host: old}\netcd3: {host: a, cacert: one, cert: c}")
     (tmp_path / "2.yaml").write_text("etcd: null\netcd3: {cacert: two, cert: null}")

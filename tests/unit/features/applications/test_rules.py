@@ -102,6 +102,13 @@ def test_a_server_certificate_that_the_application_rejects():
     assert "lacks 10.0.0.1" in first_fault(member(replace(SERVED, addresses=("10.0.0.2",)))).problem
 
 
+def test_no_fault_is_found_in_what_the_application_does_not_check():
+    misnamed = member(replace(SERVED, addresses=("10.0.0.2",)))
+    assert first_fault(misnamed, checks_name=False) is None
+    assert first_fault(misnamed, trusted=Certificate("other"), checks_name=False).code == "wrong-certificate"
+    assert first_fault(misnamed, trusted=Certificate("other"), checks_ca=False) is None
+
+
 def test_an_intermediate_ca_is_enough_for_go_and_a_warning_for_python():
     intermediate = Certificate(
         "issuing", CA, usages=(), extensions=(x509.BasicConstraints(ca=True, path_length=None),)
