@@ -1,5 +1,6 @@
 """Amazon's profiles and variables lead to the right keys and server. moto answers for S3 and for STS, which gives roles."""
 
+import hashlib
 import json
 from datetime import UTC, datetime, timedelta
 
@@ -80,6 +81,23 @@ def test_the_address_wins_over_variables_and_those_over_the_profile(configure, t
 def test_a_server_that_is_named_only_for_s3_is_used(configure, rest, options):
     configure(f"[default]\n{KEYS}{rest}")
     assert found() == ("A", {"region": "us-east-1", **options})
+
+
+@pytest.mark.parametrize(
+    ("region", "domain"), [("cn-north-1", "amazonaws.com.cn"), ("eusc-de-east-1", "amazonaws.eu")]
+)
+def test_a_region_outside_the_usual_domain_gets_its_server(configure, region, domain):
+    configure(f"[default]\n{KEYS}region = {region}")
+    assert found()[1][ENDPOINT] == f"https://s3.{region}.{domain}"
+
+
+def test_a_profile_of_aws_login_gives_its_keys(configure, tmp_path):
+    keys = dict.fromkeys(("accessKeyId", "secretAccessKey", "sessionToken", "accountId"), "L")
+    token = dict.fromkeys(("refreshToken", "dpopKey", "clientId"), "unused")
+    token["accessToken"] = keys | {"expiresAt": "2999-01-01T00:00:00Z"}
+    (tmp_path / f"{hashlib.sha256(b'me').hexdigest()}.json").write_text(json.dumps(token))
+    configure("[default]\nlogin_session = me", AWS_LOGIN_CACHE_DIRECTORY=str(tmp_path))
+    assert found()[0] == "L"
 
 
 @pytest.mark.parametrize(

@@ -77,7 +77,7 @@ class AmazonLogin:
     @property
     def options(self) -> dict[str, str]:
         """The options for obstore. It prefers `aws_endpoint_url_s3`, and the variable of that name, to `endpoint`."""
-        options = {"region": self._region, "aws_endpoint_url_s3": self._endpoint}
+        options = {"region": self._region, "aws_endpoint_url_s3": self._endpoint or self._in_other_domain()}
         return {name: value for name, value in options.items() if value}
 
     def read_ca_options(self) -> dict[str, bytes]:
@@ -127,6 +127,14 @@ class AmazonLogin:
         return self._session.create_client(
             "s3", self._region, endpoint_url=self._endpoint or None, verify=trusted
         )
+
+    def _in_other_domain(self) -> str:
+        """Return Amazon's server for a region outside amazonaws.com, as in China. obstore knows only that domain."""
+        for partition in self._session.get_data("partitions")["partitions"]:
+            domain = partition["outputs"]["dnsSuffix"]
+            if domain != "amazonaws.com" and re.match(partition["regionRegex"], self._region):
+                return f"https://s3.{self._region}.{domain}"
+        return ""
 
     def _asks_for_code(self, profile: dict[str, Any]) -> bool:
         """Whether a role on the way to the keys needs an MFA code. botocore has refused any loop but `a → a`."""
