@@ -40,10 +40,7 @@ DAY = 86400
 CERTIFICATE_ENDS = "etcdctl_remote_certificate_not_after_timestamp_seconds{CLUSTER}"
 BACKUP_TIMES = "etcdctl_remote_backup_newest_drilled_timestamp_seconds{CLUSTER}"
 _STALE = 2 * 3600  # seconds; cron rewrites the file each hour
-CERTIFICATES_UNCHECKED = (
-    f"time() - etcdctl_remote_certs_last_run_timestamp_seconds{{CLUSTER}} > {_STALE} "
-    "or etcdctl_remote_certs_unreachable_hosts{CLUSTER} > 0"
-)
+CERTIFICATES_STALE = f"time() - etcdctl_remote_certs_last_run_timestamp_seconds{{CLUSTER}} > {_STALE}"
 BACKUPS_UNCHECKED = (
     f"time() - etcdctl_remote_backup_last_look_timestamp_seconds{{CLUSTER}} > {_STALE} "
     "or etcdctl_remote_backup_store_up{CLUSTER} == 0"
@@ -56,6 +53,8 @@ A rolling restart raises the counter too: for the transfer of leadership, and fo
 But a restart also resets the counter, so the condition requires that one process has counted more than five changes.
 Leaders that crash in turn reset their counters as well, so more than 15 changes in an hour also fire the rule.
 """
+_REFUSED_BY_ALARM = 'grpc_server_handled_total{JOB,grpc_type="unary",grpc_code=~"ResourceExhausted|DataLoss"}'
+"""The requests that an alarm has refused. etcd's own metric for alarms outlasts the repair, and is lost in a restart."""
 _GROWING = " and ".join(
     f"predict_linear(etcd_mvcc_db_total_size_in_bytes{{JOB}}[{window}], 4 * 3600) > etcd_server_quota_backend_bytes{{JOB}}"
     for window in ("4h", "20m")
@@ -101,9 +100,9 @@ _OF_MEMBERS = (
     Alert(
         name="Alarm",
         severity="critical",
-        expression="max by (alarm_type) (etcd_debugging_server_alarms{JOB}) > 0",
+        expression=f"sum(rate({_REFUSED_BY_ALARM}[5m])) > 0",
         lasting="30s",
-        summary="the alarm {{ $labels.alarm_type }} stops all writes",
+        summary="etcd refuses writes, as it does after an alarm",
         command="alarms.resolve",
     ),
     Alert(
@@ -145,7 +144,7 @@ _OF_MEMBERS = (
         expression=f"0.02 < {FSYNC} <= 0.1",
         lasting="15m",
         summary="NODE needs over 20 ms to sync its log; etcd asks for 10",
-        command="logs --node NODE --level warn --since 30m",
+        command="diagnose",
     ),
     Alert(
         name="DiskVerySlow",
@@ -153,7 +152,7 @@ _OF_MEMBERS = (
         expression=f"{FSYNC} > 0.1",
         lasting="10m",
         summary="NODE needs over 100 ms to sync its log, which can cause elections",
-        command="logs --node NODE --level warn --since 30m",
+        command="diagnose",
     ),
     Alert(
         name="PeersSlow",
@@ -216,7 +215,7 @@ _OF_CERTIFICATES = (
     Alert(
         name="CertificatesUnchecked",
         severity="warning",
-        expression=CERTIFICATES_UNCHECKED,
+        expression=f"{CERTIFICATES_STALE} or etcdctl_remote_certs_unreachable_hosts{{CLUSTER}} > 0",
         lasting="1h",
         summary="the cron job that checks the certificates has stopped, or misses a host",
         command="certs",
@@ -284,7 +283,7 @@ def for_cluster(expression: str, cluster: ClusterSpec) -> str:
     expression = expression.replace("NOTICE", f"{notice_days(cluster):g}")
     expression = expression.replace("ELECTION", f"{cluster.election_timeout:g}")
     expression = expression.replace("{CLUSTER}", f'{{cluster="{cluster.name}"}}')
-    return expression.replace("{JOB}", f'{{job="{job(cluster)}"}}')
+    return expression.replace("{JOB", f'{{job="{job(cluster)}"')
 
 
 def rules(cluster: ClusterSpec) -> dict[str, object]:

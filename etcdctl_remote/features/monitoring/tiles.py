@@ -1,6 +1,7 @@
 """The dashboard's first row, which answers "is it well?". Each tile shows the worst member, location or certificate.
 
-A tile stops being green at the limit of its alert. It has no value while the file of metrics is absent, old or incomplete.
+A tile stops being green at the limit of its alert. It has no value while the file of metrics is absent or old.
+The certificates' tile leaves out a host that is down, which the first tile shows.
 """
 
 from typing import Literal, NamedTuple
@@ -10,7 +11,7 @@ from .alerts import (
     BACKUP_TIMES,
     BACKUPS_UNCHECKED,
     CERTIFICATE_ENDS,
-    CERTIFICATES_UNCHECKED,
+    CERTIFICATES_STALE,
     DAY,
     QUOTA_USED,
     has_certificates,
@@ -78,6 +79,6 @@ def _certificates(cluster: ClusterSpec) -> Tile:
     return Tile(
         title="Days of the certificates",
         unit="none",
-        expression=f"(min({CERTIFICATE_ENDS}) - time()) / {DAY} unless on () ({CERTIFICATES_UNCHECKED})",
+        expression=f"(min({CERTIFICATE_ENDS}) - time()) / {DAY} unless on () ({CERTIFICATES_STALE})",
         colours=((None, "red"), (notice / 4, "orange"), (notice, "green")),
     )

@@ -22,6 +22,7 @@ SIZE = "etcd_mvcc_db_total_size_in_bytes"
 QUOTA = {"etcd_server_quota_backend_bytes": 1000}
 FSYNC = "etcd_disk_wal_fsync_duration_seconds_bucket"
 ROUND_TRIP = "etcd_network_peer_round_trip_time_seconds_bucket"
+REFUSED = 'grpc_server_handled_total grpc_type="unary",grpc_code="ResourceExhausted"'
 OURS = "etcdctl_remote_"  # the prefix of the metrics that our tasks write
 ONE_ALERT = [{"labels": "{}", "value": 1}]
 """promtool's samples for a count of one."""
@@ -68,7 +69,7 @@ CASES = {
     ),
     "NoLeader": ({"etcd_server_has_leader": 0}, {"etcd_server_has_leader": 1}),
     "LeaderChanges": tuple({"etcd_server_leader_changes_seen_total": each} for each in ("0+0.5", "0+0.1")),
-    "Alarm": tuple({'etcd_debugging_server_alarms alarm_type="NOSPACE"': each} for each in (1, 0)),
+    "Alarm": tuple({REFUSED: each, "etcd_debugging_server_alarms": 4} for each in ("0+1", 5)),
     "DatabaseFull": ({SIZE: 960, **QUOTA}, {SIZE: 940, **QUOTA}),
     "DatabaseNearlyFull": ({SIZE: 850, **QUOTA}, {SIZE: 750, **QUOTA}),
     "DatabaseGrowing": ({SIZE: "0+1.8", **QUOTA}, {SIZE: 750, **QUOTA}),
@@ -269,7 +270,7 @@ OF_MEMBERS = ({"{}": 2}, {'{node="n2"}': 1}, {"{}": 0.5})
         pytest.param(MEMBERS | STALE_FILE, (*OF_MEMBERS, UNKNOWN, UNKNOWN), id="cron has stopped"),
         pytest.param(
             MEMBERS | FILE | {f'{OURS}backup_store_up store="nas"': 0, f"{OURS}certs_unreachable_hosts": 1},
-            (*OF_MEMBERS, UNKNOWN, UNKNOWN),
+            (*OF_MEMBERS, UNKNOWN, {"{}": 100}),
             id="a location and a host are not read",
         ),
         pytest.param({}, (UNKNOWN, {'{node="none"}': 0}, UNKNOWN, UNKNOWN, UNKNOWN), id="no metrics"),

@@ -135,9 +135,8 @@ def test_alerts_fire_while_the_file_of_metrics_is_absent_or_stale_and_else_every
 
         drive.must(lab3, "maintain", "-y", "--metrics", str(file))
         await_only(set())
-        # etcd has a series for an alarm only once it was raised.
         selectors = set(re.findall(r"\w+\{.*?\}", " ".join(expressions)))
-        empty = [each for each in selectors if not server.values(each) and "server_alarms" not in each]
+        empty = [each for each in selectors if not server.values(each)]
         assert empty == []
         members, leader, quota, age, days = map(float, tiles())
         assert (members, leader) == (3, 1)
