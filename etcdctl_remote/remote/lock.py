@@ -28,7 +28,17 @@ from functools import partial
 
 from .. import scripts
 from ..desired.layout import Layout
-from ..errors import CommandFailed, ConnectionLost, Locked, Problem, Unreachable, UsageError, gather
+from ..errors import (
+    CommandFailed,
+    ConnectionLost,
+    HostKeyRefused,
+    Locked,
+    LoginFailed,
+    Problem,
+    Unreachable,
+    UsageError,
+    gather,
+)
 from ..local.background import start_thread
 from .fence import (
     EXIT_BUSY,
@@ -203,6 +213,9 @@ def _no_majority_error(left_out: Mapping[str, Problem], node_count: int) -> Prob
     problem = gather(left_out, "take the lock")
     if len(left_out) == 1:  # one host's own error says it best
         return problem
+    refusing = [name for name, error in left_out.items() if isinstance(error, HostKeyRefused | LoginFailed)]
+    if 2 * (len(left_out) - len(refusing)) < node_count and refusing:  # their logins would give the majority
+        return gather({name: left_out[name] for name in refusing}, "the login")
     message = f"{len(left_out)} of {node_count} hosts cannot be locked, and the task needs a majority"
     hint = problem.hint
     if isinstance(problem, Unreachable):

@@ -18,6 +18,7 @@ from etcdctl_remote import scripts
 from etcdctl_remote.errors import (
     CommandFailed,
     Failed,
+    HostKeyRefused,
     Locked,
     LoginFailed,
     Refused,
@@ -164,6 +165,14 @@ def test_less_than_a_majority_is_not_enough(size: int, unhealthy: tuple[str, ...
     else:
         assert problem is gone[last.name]
     assert [node.owner for node in cluster] == [""] * len(cluster)
+
+
+def test_a_host_key_that_costs_the_majority_is_named_and_not_the_lock() -> None:
+    unknown = HostKeyRefused("n4: its host key is unknown", "compare it")
+    left_out = {"n3": Unreachable("n3: no route to host"), "n4": unknown}
+    with pytest.raises(HostKeyRefused) as caught:
+        hold_most(fleet_of(nodes(2)), unreachable=left_out, who="ann", task="replace-node").__enter__()
+    assert caught.value is unknown
 
 
 def test_locking_stops_once_a_majority_is_impossible() -> None:
