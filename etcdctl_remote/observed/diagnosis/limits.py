@@ -27,10 +27,12 @@ class Need:
     """The pattern of what is logged when the limit is reached."""
 
 
+_THREADS = Need("threads", 5, 5, "new OS thread|pthread_create|Resource temporarily unavailable")
 NEEDS = {
     "MemoryMax": Need("memory", 12 << 20, 32 << 20, "OOM|oom-kill|out of memory"),
     "LimitNOFILE": Need("open files", 151, 151, "too many open files|file descriptor limit"),
-    "TasksMax": Need("threads", 5, 5, "new OS thread|pthread_create|Resource temporarily unavailable"),
+    "LimitNPROC": _THREADS,
+    "TasksMax": _THREADS,
 }
 """The need for each limit of the unit. An empty etcd takes 30 to 60 MiB, much of it its program, and reserves 150 files."""
 

@@ -8,7 +8,7 @@ from posixpath import basename
 from ...values import untrusted
 
 _DATA_OWNER = re.compile(r"(?P<user_id>[0-9]{1,10}) (?P<group_id>[0-9]{1,10}) (?P<user>\S+) (?P<group>\S+)")
-_LIMIT = re.compile(r"(?P<file>/.+)\|(MemoryMax|MemoryLimit|LimitNOFILE|TasksMax)\s*=\s*(.*)")
+_LIMIT = re.compile(r"(?P<file>/.+)\|(MemoryMax|MemoryLimit|LimitNOFILE|LimitNPROC|TasksMax)\s*=\s*(.*)")
 _AMOUNT = re.compile(r"([0-9]{1,18}(?:\.[0-9]{1,9})?) ?([KMGT]?)")  # such as 512M or 1.5G
 _FACTORS = {"": 1, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40}
 
@@ -58,6 +58,8 @@ class NextStart:
     """etcd's certificates and keys that are garbled. Only `certificates/unloadable_files.py` looks for them."""
     database_damaged: bool = False
     """Whether both meta pages of its database are overwritten."""
+    database_deleted: bool = False
+    """Whether the running etcd has a database open that is no longer in its data directory."""
 
 
 def read_next_start(lines: Sequence[str]) -> NextStart:
@@ -86,7 +88,8 @@ def read_next_start(lines: Sequence[str]) -> NextStart:
             untrusted.name_and_value(value, "|") for key, value in pairs if key == "needs"
         ),
         flags=tuple(flag.lstrip("-") for flag in facts.get("flags", "").split()),
-        database_damaged="database" in facts,
+        database_damaged=facts.get("database") == "damaged",
+        database_deleted=facts.get("database") == "deleted",
     )
 
 

@@ -306,4 +306,14 @@ def damaged_database(host: HostState) -> Finding | None:
     return needs_repair(symptom, when("to give the member new data", command_for_lost_data(host)))
 
 
-_CHECKS = (_unit, _disk, missing_account, _files, _permissions, low_limits)
+def _deleted_database(host: HostState) -> Iterator[Finding]:
+    """Without its log too, the member has lost its data, which `data_loss.py` reports."""
+    if host.next_start.database_deleted and host.installed and host.data is Data.MEMBER:
+        problem = (
+            f"the database that it has open, {host.installed.data}/member/snap/db, was deleted or replaced"
+        )
+        backup = run("backup").remark("at once, while the process has the data")
+        yield needs_repair(problem, backup.then(command_for_lost_data(host)))
+
+
+_CHECKS = (_deleted_database, _unit, _disk, missing_account, _files, _permissions, low_limits)

@@ -28,7 +28,7 @@ describe_unit() {
   [ -n "$unit_files" ] || return 0
   section limits
   # shellcheck disable=SC2086 # a list
-  grep -HE '^(MemoryMax|MemoryLimit|LimitNOFILE|TasksMax) *=' $unit_files | sed 's/:/|/; s/^/limit=/'
+  grep -HE '^(MemoryMax|MemoryLimit|LimitNOFILE|LimitNPROC|TasksMax) *=' $unit_files | sed 's/:/|/; s/^/limit=/'
   section proxy-files
   # shellcheck disable=SC2086 # a list
   grep -liE '^[^#]*https?_proxy=' $unit_files

@@ -11,6 +11,14 @@ holds_database() {
   return 1
 }
 
+# $1 a process id, or 0. Says so if the database that it works with has been deleted, or replaced by another file.
+# etcd replaces that file itself, in a defragmentation or by a snapshot. So it gets a second look.
+print_if_database_deleted() {
+  [ "$1" != 0 ] && ! holds_database "$1" || return 0
+  [ -n "$(find "/proc/$1/fd" -lname '*/snap/db (deleted)')" ] || return 0
+  holds_database "$1" || echo database=deleted
+}
+
 # $1 a process id, $2 another one. `su` and `runuser` may move their child out of the unit's control group.
 descends_from() {
   ancestor=$1

@@ -20,6 +20,7 @@ next_start() {
   done
   each_line "$unit" needed
   [ ! -s "$data/member/snap/db" ] || meta_at 0 || meta_at 4096 || meta_at 16384 || meta_at 65536 || echo database=damaged
+  print_if_database_deleted "$pid"
 }
 
 accounts() {
@@ -35,10 +36,10 @@ accounts() {
 limit() {
   line=${1#"${1%%[![:blank:]]*}"}
   case $line in
-    Memory* | LimitNOFILE* | TasksMax*) printf '%s\n' "limit=$path|${line%"${line##*[![:blank:]]}"}" ;;
+    Memory* | LimitNOFILE* | LimitNPROC* | TasksMax*) printf '%s\n' "limit=$path|${line%"${line##*[![:blank:]]}"}" ;;
   esac
   case $line in
-    MemoryMax* | MemoryLimit* | TasksMax*) stat -L -c 'changed=%n|%Z' -- "$path" ;;
+    MemoryMax* | MemoryLimit* | LimitNPROC* | TasksMax*) stat -L -c 'changed=%n|%Z' -- "$path" ;;
   esac
 }
 

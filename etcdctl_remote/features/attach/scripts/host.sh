@@ -81,6 +81,8 @@ fi
 section data
 data_holds
 disks
+section start
+print_if_database_deleted "$pid" 2>/dev/null
 section takes
 database_bytes 2>/dev/null
 section unmounted

@@ -118,6 +118,8 @@ OBSTACLES = {
     "TasksMax=3": ["limit=/d/a.conf|TasksMax=3", "limit=/d/a.conf|LimitNOFILE=16:4096"],
     "sudo mv /d/a.conf /d/a.conf.off": ["needs=/etc/mine|/d/a.conf"],
     "--lisen, which etcd does not know": ["flags= --name --lisen --quota-backend-bytes"],
+    "LimitNPROC=2, and etcd needs more threads": ["limit=/d/a.conf|LimitNPROC=2"],
+    "run `backup` at once": ["database=deleted"],
     "snap/db is damaged": ["database=damaged"],
 }  # fmt: skip
 

@@ -61,15 +61,28 @@ def holder(tmp_path):
         yield process.pid
 
 
-def stray_seen(folder, main_pid):
+def observe(folder, main_pid):
     """Observe a host whose unit has this main process."""
     systemctl = folder / "systemctl"
     systemctl.write_text(f"#!/bin/sh\nprintf '%s\\n' Type=simple MainPID={main_pid} Id=store.service\n")
     systemctl.chmod(0o755)
-    words = sh(scripts.load("attach/host"), "store.service", folder, "", 0)
+    words = sh(scripts.load("attach/host"), "store.service", folder, "", main_pid)
     environment = {"PATH": f"{folder}:/usr/bin:/bin"}
     done = subprocess.run(words, env=environment, capture_output=True, text=True, check=True)
-    return parse("n1", done.stdout).unit.stray
+    return parse("n1", done.stdout)
+
+
+def stray_seen(folder, main_pid):
+    return observe(folder, main_pid).unit.stray
+
+
+def test_a_deleted_database_shows_in_the_open_files_also_once_another_is_in_its_place(tmp_path, holder):
+    database = tmp_path / "member/snap/db"
+    assert not observe(tmp_path, holder).next_start.database_deleted
+    database.unlink()
+    assert observe(tmp_path, holder).next_start.database_deleted
+    database.touch()
+    assert observe(tmp_path, holder).next_start.database_deleted
 
 
 def test_only_a_process_that_the_unit_has_not_started_is_a_stray(tmp_path, holder):
