@@ -313,7 +313,10 @@ def _deleted_database(host: HostState) -> Iterator[Finding]:
             f"the database that it has open, {host.installed.data}/member/snap/db, was deleted or replaced"
         )
         backup = run("backup").remark("at once, while the process has the data")
-        yield needs_repair(problem, backup.then(command_for_lost_data(host)))
+        read_out = when(
+            "if the backup fails, as with etcd 3.4", "first read out the keys that older backups lack"
+        )
+        yield needs_repair(problem, steps(backup.then(command_for_lost_data(host)), read_out))
 
 
 _CHECKS = (_deleted_database, _unit, _disk, missing_account, _files, _permissions, low_limits)
