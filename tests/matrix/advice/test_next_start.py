@@ -160,3 +160,20 @@ def test_an_old_unit_with_the_setting_is_neither_taken_over_nor_given_back(lab3,
         drive.must(lab3, "adopt", "-y")
         execute(node, f"echo {FORCE} >>{installer.config}")
         assert_refused(lab3, "adopt", "--undo", "-y", file=installer.config)
+
+
+@pytest.mark.preinstalled
+def test_databases_that_are_deleted_under_all_members_are_saved_and_replaced(lab3):
+    saved_cluster.restore(lab3)
+    drive.put(lab3.nodes[0], "key", "kept")
+    for node in lab3.nodes:
+        execute(node, "rm /var/lib/etcd/member/snap/db")
+    pids = drive.pids(lab3)
+    assert drive.document(lab3, "status")["advice_codes"] == ["needs-repair"] * 3
+    drive.ends(lab3, exit_codes.REFUSED, "restart", "-y", codes="needs-repair")
+    assert drive.pids(lab3) == pids
+    drive.must(lab3, "backup")
+    drive.must(lab3, "replace-node", "--name", "n2", "--confirm", lab3.name)
+    drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
+    assert [drive.get(node, "key") for node in lab3.nodes] == ["kept"] * 3
+    assert drive.document(lab3, "status")["state"] == "healthy"
