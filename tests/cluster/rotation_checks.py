@@ -48,7 +48,7 @@ def assert_only_new_ca_trusted(lab: Lab, folder: Path, old: Path) -> None:
     assert not any(clients.acceptance_by_member(lab, old).values())
 
 
-def replace_ca_under_load(lab: Lab, folder: Path, old: Path, wait: float = 0.2) -> str:
+def replace_ca_under_load(lab: Lab, folder: Path, old: Path) -> str:
     """Replace the CA while clients write.
 
     Each member must restart twice, a client with the bundle must never fail, and the old CA's client must be accepted
@@ -58,7 +58,7 @@ def replace_ca_under_load(lab: Lab, folder: Path, old: Path, wait: float = 0.2) 
     clients.equip(lab, old)
     starts = drive.start_counts(lab)
 
-    with clients.writing(lab, folder, retry=True, wait=wait) as logs:
+    with clients.writing(lab, folder, retry=True, wait=0.2) as logs:
         drive.must(lab, "rotate-certs", "--ca", "--pause-before-leaves", "-y")
         for client in (folder, old):
             clients.give_ca_bundle(lab, client)
