@@ -185,7 +185,8 @@ def test_second_interrupt_ends_at_once(server: Sshd) -> None:
 
 def test_program_ends_promptly(server: Sshd) -> None:
     with start_program(server, "done") as running:
-        output, _ = running.communicate(timeout=PATIENCE)
+        running.wait(PATIENCE)
+        output = running.stdout.read()  # `communicate` would miss a line that `readline` has buffered
     assert (running.returncode, output) == (0, "['MainThread']\n")
 
 
