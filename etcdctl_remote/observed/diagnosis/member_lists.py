@@ -43,7 +43,8 @@ def without_zombies(state: ClusterState, in_raft: Collection[int]) -> ClusterSta
         if status.version
     }
     counting = {name for name, version in versions.items() if version >= _COUNTS_ZOMBIES}
-    if counting == versions.keys():
+    listing = {name for name, host in state.hosts.items() if host.members}  # auth may hide their versions
+    if counting >= listing | versions.keys():
         return state
     if state.leader in counting:
         in_raft = ()
@@ -52,7 +53,7 @@ def without_zombies(state: ClusterState, in_raft: Collection[int]) -> ClusterSta
     }
     if not counting:
         hosts = {name: _without_their_votes(host) for name, host in hosts.items()}
-    lists_zombies = max(versions.values()) >= _LISTS_ZOMBIES
+    lists_zombies = any(version >= _LISTS_ZOMBIES for version in versions.values())
     return replace(state, hosts=hosts, may_have_zombies=lists_zombies and not in_raft)
 
 

@@ -66,6 +66,12 @@ def test_zombies_are_named_and_do_not_count_for_the_quorum(on, in_raft):
         refuse_wrong_lists(state)
 
 
+def test_zombies_are_named_although_auth_hides_the_versions():
+    hosts = listing(*FORMER).hosts.items()
+    hidden = {name: replace(host, endpoint=None, listed_by=(0xC1, IDS[name])) for name, host in hosts}
+    assert without_zombies(ClusterState(hidden), in_raft=()).hosts["n1"].zombies == FORMER
+
+
 def test_only_raft_tells_a_zombie_at_another_address_from_a_dead_member():
     state = listing(member("n4"))
     assert without_zombies(state, IN_RAFT).hosts["n1"].zombies == (member("n4"),)
