@@ -21,7 +21,7 @@ from .health import Health
 from .host.file_state import Disk, Marker, Mount, PathState
 from .host.foreign import Foreign
 from .host.unit_state import ClearedKey, Directories, UnitConfig, UnitState, WrongDataDir
-from .member.member_state import Endpoint, Member, Wire
+from .member.member_state import Endpoint, FromAfar, Member, Wire
 
 MAX_ANSWER_AGE = 2.0
 """Seconds after which the members' answers are too old for a gate, unless the operator has confirmed an outage."""
@@ -250,6 +250,8 @@ class ClusterState:
     """How the best copy of the data comes back, if all copies were ranked and a start of the members is not enough."""
     may_have_zombies: bool = False
     """Whether a member without a node is listed, and the leader could not be asked whether raft knows it."""
+    from_afar: Mapping[str, FromAfar] = field(default_factory=dict)
+    """How the members of unreachable hosts look from the other hosts. Only `examine` asks, and only with a quorum."""
 
     @property
     def endpoints(self) -> dict[str, Endpoint]:
@@ -376,6 +378,10 @@ class ClusterState:
         serving = {host.member_id for host in self.serving.values()}
         alive = sum(member.id in serving for member in self.voters)
         return alive - quorum(len(self.voters))
+
+    def runs_unreached(self, node: str) -> bool:
+        """Whether a node's member is known to run, although its host is unreachable."""
+        return self.from_afar.get(node) in (FromAfar.HEALTHY, FromAfar.RUNS)
 
     def why_unseen(self, node: str) -> str:
         """Say why there is no observation of a node's host."""

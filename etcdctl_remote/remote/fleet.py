@@ -12,13 +12,15 @@ import threading
 import time
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping
+from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..errors import Failed, Problem, gather, split_answers
-from ..local.background import start_thread
+from ..local.background import start_in_background, start_thread
 from ..values.quantities import pluralize
 from ..values.secret import Secret
 from .host import Host
@@ -72,6 +74,7 @@ class Fleet:
         patience: Timeouts | None = None,
         meanwhile: Callable[[], object] = lambda: None,
         called: str = "host",
+        misses_all_others: Callable[[Fleet], bool] | None = None,
     ) -> tuple[Fleet, dict[str, Problem]]:
         """Connect to all nodes at once. Return the fleet, and the problem of each node that is not in it.
 
@@ -79,9 +82,10 @@ class Fleet:
         `password` is called for sudo's password and for passphrases, at most once each, for
         all hosts; without it there are no prompts. Tests shorten the timeouts by `patience`. `meanwhile`
         is called while the logins wait for the network. `called` names the hosts on the screen, such as "client host".
+        `misses_all_others` gets the hosts that are connected so far. If it says yes, a silent host is given up early.
         """
         tell(f"connecting to {pluralize(len(cluster.nodes), called)}")
-        connector = _Connector(cluster, read_only, password, patience, tell)
+        connector = _Connector(cluster, read_only, password, patience, tell, misses_all_others)
         fleet = cls({}, [connector.close], reconnect=connector.reconnect)
         try:
             outcomes = fleet.spread(
@@ -256,8 +260,11 @@ class _Connector:
         ask: Callable[[str], Secret] | None,
         patience: Timeouts | None,
         tell: Callable[[str], None],
+        misses_all_others: Callable[[Fleet], bool] | None,
     ) -> None:
         self.tell = tell
+        self._misses_all_others = misses_all_others
+        self._verdicts: dict[frozenset[str], Future[bool]] = {}  # by the hosts that were connected
         self.unchecked = set[str]()  # the nodes on whose route some host key is not checked
         self.read_only = read_only
         self.ask = ask
@@ -299,6 +306,8 @@ class _Connector:
         if self.read_only:
             ssh_route = ssh_route.with_keys_in_memory(self._new_host_keys)
         patience = self.patience or Timeouts(connect=node.ssh.timeout)
+        if self._misses_all_others:
+            patience = replace(patience, is_lost=partial(self._are_others_lost, self._misses_all_others))
         with self._lock:
             slot = self._slots[ssh_route.target.host, ssh_route.target.port]
         with slot:  # at most `LOGINS` at a time to this address and port
@@ -311,6 +320,16 @@ class _Connector:
         if closed:  # the fleet was closed during this login
             link.close()
         return host
+
+    def _are_others_lost(self, ask: Callable[[Fleet], bool]) -> bool:
+        """Ask the connected hosts in the background, and again once more are connected. False until they have answered."""
+        hosts = {name: host for name, (_, host) in dict(self._hosts).items()}
+        names = frozenset(hosts)
+        with self._lock:
+            if names and names not in self._verdicts:
+                self._verdicts[names] = start_in_background(ask, Fleet(hosts))
+        verdict = self._verdicts.get(names)
+        return verdict is not None and verdict.done() and verdict.result()
 
     def gateways(self) -> Gateways:
         """Return the jump hosts that all connections share. The first call creates them."""

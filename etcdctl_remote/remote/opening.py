@@ -32,6 +32,7 @@ from .wire import (
     CountingSocket,
     Timeouts,
     Unanswered,
+    connect_unless_lost,
     connection_error,
     dial,
     is_endless_greeting,
@@ -180,9 +181,11 @@ def _open(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:
     """Try once to connect and log in."""
     server = login.server
     host = login.host
-    counting_socket = CountingSocket(
-        via.dial(server.host, server.port, patience.connect) if via else dial(server, patience)
-    )
+
+    def connect() -> paramiko.Channel | socket.socket:
+        return via.dial(server.host, server.port, patience.connect) if via else dial(server, patience)
+
+    counting_socket = CountingSocket(connect_unless_lost(connect, server, host, patience))
     connection = Connection(
         server.host,
         user=server.user,

@@ -6,13 +6,21 @@ import signal
 import socket
 import subprocess
 import sys
+import time
 from collections.abc import Callable
+from concurrent.futures import wait
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
 from ..errors import Unreachable
+from ..local.background import start_in_background
 from .ssh_config import Server
+
+DOUBT_SECONDS = 0.3
+"""Seconds of silence on an SSH port after which we find out whether its host is lost."""
+LOST_SECONDS = 1.3
+"""Seconds of silence after which a lost host is given up. TCP repeats its first packet after one second."""
 
 
 @dataclass(frozen=True)
@@ -26,10 +34,16 @@ class Timeouts:
     lost_after: float = 15.0
     """Silence after which the peer counts as lost. An overloaded host or a migrating virtual machine may be silent for
     ten seconds. This is half the time that frees our lock (`lock.SILENCE`)."""
+    is_lost: Callable[[], bool] | None = None
+    """Whether others have lost the host too, so that its silent port needs no more waiting. It must return at once."""
 
 
 class Unanswered(Unreachable):
     """No SSH server responds there, so trying the operator's ssh would not help."""
+
+
+class HostLost(Unanswered):
+    """Its SSH port has accepted no connection, and the other members have lost it too."""
 
 
 class EndlessGreeting(Exception):
@@ -105,6 +119,24 @@ def dial(server: Server, patience: Timeouts) -> socket.socket:
     connection = socket.create_connection((server.host, server.port), patience.connect, source)
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     return connection
+
+
+def connect_unless_lost(connect: Callable[[], Any], server: Server, host: str, patience: Timeouts) -> Any:
+    """Return the stream that `connect` opens, or raise HostLost before its timeout."""
+    if patience.is_lost is None:
+        return connect()
+    began = time.monotonic()
+    connecting = start_in_background(connect)
+    wait([connecting], DOUBT_SECONDS)
+    while not connecting.done():
+        if patience.is_lost() and time.monotonic() - began >= LOST_SECONDS:
+            connecting.add_done_callback(lambda late: late.exception() or late.result().close())
+            raise HostLost(
+                f"{host}: cannot connect to {server}: no response, and the other members have lost it too",
+                "the host is down, or cut off from the network",
+            )
+        wait([connecting], 0.05)
+    return connecting.result()
 
 
 def start_proxy_command(server: Server) -> socket.socket:

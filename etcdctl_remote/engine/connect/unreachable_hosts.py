@@ -5,6 +5,7 @@ from contextlib import suppress
 from copy import copy
 
 from ...errors import HostKeyRefused, LoginFailed, Problem, Unreachable, gather
+from ...observed.diagnosis.unreachable import condition_of
 from ...observed.diagnosis.vacancies import vacancies
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState
@@ -19,7 +20,8 @@ def explain_unreachable(session: Session) -> Problem:
     silent = [name for name, error in session.unreachable.items() if _no_answer(error)]
     if silent and session.fleet.hosts:
         with suppress(Problem):
-            fixes = "; ".join(_hints(session, observe_stable(session, within=SHORT_SETTLE), silent))
+            state = session.observer.examine(observe_stable(session, within=SHORT_SETTLE))
+            fixes = "; ".join(_hints(session, state, silent))
             problem = copy(problem)
             problem.hint = "; ".join(filter(None, (problem.hint, fixes)))
     return problem
@@ -36,7 +38,9 @@ def _hints(session: Session, state: ClusterState, silent: list[str]) -> Iterator
     vacant = () if lost_certificates.ca_key_is_lost(session) else vacancies(cluster, state)
     replacements = {vacancy.lost: vacancy.command for vacancy in vacant}
     for name in silent:
-        if name in replacements:
+        if state.runs_unreached(name):
+            yield condition_of(state, name)
+        elif name in replacements:
             yield f"if {name} is lost permanently, {replacements[name]}"
         elif state.has_quorum and member_of(cluster, state, cluster.node(name)):
             yield (

@@ -6,9 +6,18 @@ from ssl import SSLContext
 
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
-from ...errors import HostKeyRefused, LoginFailed, NotOurs, Problem, Refused, message_without_host
+from ...errors import (
+    HostKeyRefused,
+    LoginFailed,
+    NotOurs,
+    Problem,
+    Refused,
+    Unreachable,
+    message_without_host,
+)
 from ...local.background import result_within, start_in_background
 from ...observed.certificates.on_node import NodeCertificates, read
+from ...observed.certificates.tls import HTTP1
 from ...observed.certificates.unloadable_files import with_unusable
 from ...observed.connectivity.setup import MemberSetup, Port, Subject, names_in_inventory
 from ...observed.connectivity.wire import (
@@ -27,9 +36,10 @@ from ...observed.diagnosis.split import is_split_under_one_id, without_answers
 from ...observed.host.owners_files import Reader
 from ...observed.member.answers import SECONDS, TIMEOUT, MemberConnections
 from ...observed.member.links import LinkProbe, PeerContext, stored_contexts
-from ...observed.member.matching import case_matched
-from ...observed.member.member_state import NO_LEADER
+from ...observed.member.matching import case_matched, member_of
+from ...observed.member.member_state import NO_LEADER, FromAfar, Member
 from ...observed.member.ports import as_running
+from ...observed.member.unreached import ask_from, linked_elsewhere
 from ...observed.observe import Question, observe, same_activity
 from ...observed.state import MAX_ANSWER_AGE, AllLinks, ClusterState, HostState, NoAnswer, clock
 from ...pki.profiles import Kind
@@ -37,6 +47,7 @@ from ...plan.explain import explain
 from ...remote.fleet import Fleet
 from ...remote.host import Host
 from ...remote.runners import OUR_UNIT, Runner
+from ...remote.wire import HostLost
 from ...values.finding import Finding
 from ...values.fix import by_hand
 from .contact import Contact
@@ -158,6 +169,38 @@ class Observer:
         return state if generation is None else self._test_links(stored_contexts(generation), state)
 
     def examine(self, state: ClusterState) -> ClusterState:
+        """Look deeper at the members that are unhealthy, and at those whose host is unreachable."""
+        from_afar = start_in_background(self._ask_from_afar, state)
+        return replace(self._examine_unhealthy(state), from_afar=from_afar.result())
+
+    def _ask_from_afar(self, state: ClusterState) -> dict[str, FromAfar]:
+        """Ask the members of unreachable hosts through the host of a healthy member."""
+        connections = self.contact.connections
+        nodes = (
+            node for node in self.cluster.nodes if isinstance(self.unreachable.get(node.name), Unreachable)
+        )
+        members = {node.name: member for node in nodes if (member := member_of(self.cluster, state, node))}
+        if not (members and connections):
+            return {}
+        lost = {name: FromAfar.DOWN for name in members if isinstance(self.unreachable[name], HostLost)}
+        serving = self.fleet.among(state.serving)
+        pages, _ = serving.ask_all(
+            lambda host: connections.metrics(host, *self.client_listener(host.name)), "read the links"
+        )
+        linked = linked_elsewhere(pages.values())
+        if linked is None:
+            return lost
+
+        def ask(member: Member) -> FromAfar:
+            host = next(serving.hosts[name] for name, page in pages.items() if page)
+            return ask_from(host, self.tls_context(host.name, HTTP1), member, linked)
+
+        asked, _ = self.fleet.ask(
+            {name: members[name] for name in members.keys() - lost}, ask, "ask from afar"
+        )
+        return lost | asked
+
+    def _examine_unhealthy(self, state: ClusterState) -> ClusterState:
         """Diagnose the unhealthy members with `diagnosis/examine.py`, except those that were stopped cleanly."""
         unhealthy = (host for host in state.hosts.values() if host.installed and not host.health.ok)
         names = [host.node for host in unhealthy if not _was_stopped_cleanly(host)]

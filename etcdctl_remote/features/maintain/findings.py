@@ -83,7 +83,8 @@ def about_certificates(report: CertReport, status: Status | None) -> Iterator[Fi
 def _without_explained_flaws(rows: Iterable[Row], status: Status) -> Iterator[Row]:
     """Drop the flaws that `status` reports, or that only follow from this inventory or from a running change."""
     explained = set[Validity]()
-    if status.state != "healthy" or status.gap.moves_ports:
+    has_unreachable = any(member.role == "unreachable" for member in status.members)
+    if status.state != "healthy" or has_unreachable or status.gap.moves_ports:
         explained.add(Validity.NOT_SEEN)
     if status.changed_by:
         explained = set(Validity) - {Validity.EXPIRING, Validity.EXPIRED}

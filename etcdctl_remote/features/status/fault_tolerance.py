@@ -7,6 +7,7 @@ failure, although all three members are healthy.
 from itertools import combinations
 from math import comb
 
+from ...observed.member.member_state import FromAfar
 from ...observed.state import ClusterState, quorum
 from ...plan.quorum_gate import largest_linked_group
 from ...plan.quorum_view import quorum_view
@@ -34,8 +35,9 @@ def tolerates(state: ClusterState) -> int | None:
     spare = state.tolerates  # serving voters minus the quorum; it ignores links
     if spare is None or not state.has_quorum:
         return spare
-    if spare <= 0 or not broken_links(state):
-        return max(spare, 0)  # negative despite a quorum if a voter responds only to its peers
+    if not broken_links(state):
+        unreached = sum(seen is FromAfar.HEALTHY for seen in state.from_afar.values())
+        return max(spare + unreached, 0)  # negative despite a quorum if a voter responds only to its peers
     voters = quorum_view(state).voters
     live = [voter for voter in voters if voter.live]
     needed = quorum(len(voters))
@@ -44,7 +46,7 @@ def tolerates(state: ClusterState) -> int | None:
         too_many_to_try = comb(len(live), failures) > TRIALS
         if too_many_to_try or any(len(largest_linked_group(group)) < needed for group in surviving_groups):
             return failures - 1
-    return spare
+    return max(spare, 0)
 
 
 def describe(state: ClusterState) -> str:

@@ -12,7 +12,7 @@ from ...observed.diagnosis.mixed_versions import version_key
 from ...observed.diagnosis.split import describe_split
 from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.health import StatusRow
-from ...observed.member.member_state import CORRUPT
+from ...observed.member.member_state import CORRUPT, FromAfar
 from ...observed.rows import alarms_by_member, outside_code, rows
 from ...observed.state import ClusterState, quorum
 from ...values.codes import Coded
@@ -132,6 +132,8 @@ def _unhealthy(cluster: ClusterSpec, state: ClusterState, members: Collection[St
     serving = {host.member_id for host in state.hosts.values() if host.health.ok}
 
     def has_fault(row: StatusRow) -> bool:
+        if state.from_afar.get(row.name) is FromAfar.HEALTHY:
+            return False
         expired = (row.cert_days or 0) < 0
         return row.node in faulty or row.id not in serving or expired
 

@@ -8,7 +8,7 @@ from ...desired.host.identity import member_id
 from ...desired.inventory.abilities import allows, is_managed
 from ...desired.inventory.model import ClusterSpec
 from ...values.finding import Finding, Trait
-from ...values.fix import NO_FIX, Fix, by_hand, on_host, run, see, steps, when
+from ...values.fix import Fix, by_hand, on_host, run, see, steps, when
 from ..health import StatusRow
 from ..host.disk import few_inodes, hidden_data
 from ..member import matching
@@ -25,6 +25,7 @@ from .remedies import runner_on, wording_of, wording_on
 from .split import serves_alone
 from .start_obstacles import doubts, fails_to_start, obstacles
 from .stray_data import describe_stray_data
+from .unreachable import describe_unreachable
 from .vacancies import vacancies
 
 
@@ -259,22 +260,11 @@ def _down(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusRo
     replaceable = {vacancy.lost for vacancy in vacancies(cluster, state, all_rows)}  # `_membership` has these
     for row in all_rows:
         if row.role == "unreachable":
-            hint = state.hints.get(row.name)
-            fix = hint.fix if hint else NO_FIX
-            # On a managed cluster, only a host that answers gets a hint. Do not advise giving up such a host.
-            host_answers = fix and is_managed(cluster)
-            may_be_given_up = not host_answers and state.has_quorum and row.node not in replaceable
-            if may_be_given_up and member_of_row(state, row):
-                fix = steps(fix, when("if it never comes back", _advise_giving_up(cluster, row.name)))
-            yield row, Finding("unreachable", f"the state of {row.node} is unknown: {row.error}", fix)
+            is_listed = member_of_row(state, row) is not None  # the list needs a quorum
+            may_be_given_up = is_listed and row.node not in replaceable
+            yield row, describe_unreachable(cluster, state, row.name, may_be_given_up=may_be_given_up)
         elif (host := state.hosts.get(row.name)) and (finding := _why_down(cluster, state, row, host)):
             yield row, finding
-
-
-def _advise_giving_up(cluster: ClusterSpec, name: str) -> Fix:
-    if is_managed(cluster):
-        return by_hand("put a new host at its address").then(run("replace-node", name=name))
-    return run("remove-node", name=name)
 
 
 def _why_down(cluster: ClusterSpec, state: ClusterState, row: StatusRow, host: HostState) -> Finding | None:

@@ -52,7 +52,7 @@ def vacancies(
         for row in all_rows
         if row.id is not None
         and row.id in started_voters
-        and (row.node is None or row.node in state.unreachable)
+        and (row.node is None or (row.node in state.unreachable and not state.runs_unreached(row.node)))
     ]
     outside = (row.node for row in all_rows if row.role == "not a member" and row.node)
     new = [node for node in outside if node not in cluster.leaving and _blank(state, node)]

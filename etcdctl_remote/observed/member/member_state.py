@@ -4,6 +4,7 @@ import hashlib
 import re
 import ssl
 from dataclasses import dataclass
+from enum import Enum, auto
 
 from ...values.codes import Coded
 
@@ -26,6 +27,17 @@ class Member:
     def started(self) -> bool:
         """Whether the member ever published itself."""
         return bool(self.name and self.client_urls)
+
+
+class FromAfar(Enum):
+    """How a member looks from the other hosts."""
+
+    HEALTHY = auto()
+    """It is a voter, and passes etcd's own health check, which needs a quorum."""
+    RUNS = auto()
+    """It answers, or has a link to another member, but was not seen to be healthy."""
+    DOWN = auto()
+    """It does not answer, and no healthy member has a link to it."""
 
 
 _ALARM = re.compile(r"(?:memberID:([0-9]{1,20})\s+)?alarm:(\w+)")

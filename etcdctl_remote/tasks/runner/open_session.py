@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from ...engine.session.session import Session
     from ...plan.journal import Journal
     from ...plan.step import Plan
+    from ...remote.fleet import Fleet
 
 BYSTANDER_SECONDS = 2.0
 """The login timeout for a host that a task does not need. Its record only adds reminders, as of an unfinished change."""
@@ -36,6 +37,13 @@ def _plan_silently() -> Callable[[Session], Plan | None]:
     from .silent_plan import plan_silently
 
     return plan_silently
+
+
+@Deferred
+def _misses_all_others() -> Callable[[ClusterSpec, Fleet], bool]:
+    from .lost_hosts import misses_all_others
+
+    return misses_all_others
 
 
 def _plan_once() -> Callable[[Session], Plan | None]:
@@ -83,6 +91,7 @@ def open_session(
             if password_source
             else None
         )
+        may_leave_out = policy.mode != "change" and not policy.needs_all_hosts
         fleet, unreachable = Fleet.connect(
             _impatient_except(only_node, cluster) if only_node else cluster,
             read_only=read_only,
@@ -90,6 +99,7 @@ def open_session(
             password=ui.password,
             tell=ui.tell,
             meanwhile=partial(load, _prepare_session, *needs),
+            misses_all_others=partial(_misses_all_others, cluster) if may_leave_out else None,
         )
         stack.enter_context(closing(fleet))
         from ...engine.session.local_certificates import StoreAccess

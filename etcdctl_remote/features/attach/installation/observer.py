@@ -103,7 +103,7 @@ class AttachedObserver(Observer):
         """Return None, so that the hosts are read again: the owner's tools do not respect our lock."""
         return None
 
-    def examine(self, state: ClusterState) -> ClusterState:
+    def _examine_unhealthy(self, state: ClusterState) -> ClusterState:
         def with_failure(observed: HostState) -> HostState:
             log = self.placement(observed.node).runner.log(self.fleet.hosts[observed.node], LINES)
             return replace(observed, failure=failure_in(observed, log))
