@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.engine.rollout.trials import new_certificates
-from etcdctl_remote.features.releases import downgrade, first_backup, restarts, upgrade
+from etcdctl_remote.features.backups import first_backup
+from etcdctl_remote.features.releases import downgrade, restarts, upgrade
 from etcdctl_remote.plan import execute
 from tests.simulation import releases
 from tests.simulation.deployment import Deployment, new_deployment, simulated_handshake

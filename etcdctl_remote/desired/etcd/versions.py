@@ -15,6 +15,14 @@ from .advisory_table import ADVISORIES
 
 FIRST_SAFE_PATCH: dict[str, str] = {"3.5": "3.5.37", "3.6": "3.6.18", "3.7": "3.7.1"}
 """The first patch of each maintained minor version without a known vulnerability."""
+FLOORS: dict[str, tuple[str, str]] = {
+    "3.5": (
+        "3.5.32",
+        "older patches may store the member list incompletely where 3.6 reads it (#20793, #20967)",
+    ),
+    "3.6": ("3.6.11", "etcd's upgrade guide for 3.7 requires it"),
+}
+"""The patch that every member must run before an upgrade to the next minor version, and why."""
 
 
 @cache
@@ -66,6 +74,14 @@ def next_minor(line: str) -> str | None:
     """Return the next minor version, if one is known."""
     following = [other for other in minor_versions() if _numbers(other) > _numbers(line)]
     return following[0] if following else None
+
+
+def is_below_floor(version: Version) -> bool:
+    """Whether a patch is too old to run beside the next minor version."""
+    if version.minor_version not in FLOORS:
+        return False
+    floor, _ = FLOORS[version.minor_version]
+    return version < Version.parse(floor)
 
 
 @cache

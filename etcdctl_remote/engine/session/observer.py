@@ -39,7 +39,6 @@ from ...observed.member.links import LinkProbe, PeerContext, stored_contexts
 from ...observed.member.matching import case_matched, member_of
 from ...observed.member.member_state import NO_LEADER, FromAfar, Member
 from ...observed.member.ports import as_running
-from ...observed.member.unreached import ask_from, linked_elsewhere
 from ...observed.observe import Question, observe, same_activity
 from ...observed.state import MAX_ANSWER_AGE, AllLinks, ClusterState, HostState, NoAnswer, clock
 from ...pki.profiles import Kind
@@ -53,6 +52,8 @@ from ...values.fix import by_hand
 from .contact import Contact
 from .local_certificates import LocalCertificates
 from .ownership import with_lost_markers
+lazy from ...observed.diagnosis.next_version import with_forbidden_version
+lazy from ...observed.member.unreached import ask_from, linked_elsewhere
 
 
 @dataclass(frozen=True)
@@ -110,6 +111,8 @@ class Observer:
         def observe_host(host: Host) -> HostState:
             question = Question(self.cluster.node(host.name), tuple(paths_by_node.get(host.name, ())))
             host_state = self._look(question, host)
+            if host_state.next_start.version:
+                host_state = with_forbidden_version(host_state)
             self.contact.last_seen[host.name] = host_state
             return host_state
 

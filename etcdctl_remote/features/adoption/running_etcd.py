@@ -24,6 +24,7 @@ from ...engine.installation.discovery.search import search
 from ...errors import Refused
 from ...etcd.api.responses import DENIAL
 from ...observed.connectivity.setup import MemberSetup, names_in_inventory
+from ...observed.diagnosis.mixed_versions import line_of
 from ...observed.host.answer import BUILD, read_encoded_values, with_answers
 from ...observed.host.owners_files import Reader
 from ...observed.host.unit_state import UnitState
@@ -57,6 +58,8 @@ class RunningEtcd:
     """The settings that etcd ignores. They are not among `flags`."""
     config_file: str = ""
     cwd: str = "/"
+    next_version: str = ""
+    """The version of its program, if that file was replaced after the start."""
     go_variables: tuple[str, ...] = ()
     """The variables of Go's runtime, `NAME=value` each."""
     open_files: int = 0  # its limit on open files
@@ -169,7 +172,12 @@ def _find_config_managers(host: Host, running: RunningEtcd) -> tuple[str, ...]:
 def _with_access(host: Host, running: RunningEtcd) -> RunningEtcd:
     """Add the certificates with which the member can be asked, or the reasons why it cannot."""
     reasons = []
-    if "etcdctl" not in running.tools:
+    if line_of(running.next_version) not in ("", running.version.minor_version):
+        reasons.append(
+            f"it runs etcd {running.version}, but its program was replaced by {running.next_version}: "
+            "finish that upgrade first, as `restart` does after `attach`, or put the former programs back"
+        )
+    elif "etcdctl" not in running.tools:
         reasons.append(
             f"there is no etcdctl {running.version.minor_version} beside etcd or in /usr/local/bin: copy one there"
         )
@@ -241,6 +249,7 @@ def read_process(etcd: FoundEtcd, output: str) -> RunningEtcd:
         user=value_checks.check_user(facts.get("user", "").strip()),
         program=untrusted.clean(facts.get("program", "")).removesuffix(" (deleted)"),
         version=version,
+        next_version=untrusted.matching(untrusted.RELEASE, facts.get("next_version", "").strip()),
         unit=str(etcd.runner),
         systemd=_unit_properties(facts.get("show", "")),
         flags=etcd.flags,

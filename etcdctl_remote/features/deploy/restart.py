@@ -4,6 +4,7 @@ Dangers, and what is done about them:
 
 - A member without its data, user or binaries keeps running, but would not start again: it is refused.
 - A member that reaches its peers only over old connections would be isolated by a restart: new ones are tested first.
+- A program that was replaced makes the restart an upgrade: a backup comes first (`restart_upgrade`).
 - Settings that etcd rejects may wait in an edited unit: they are tried before any member stops.
 - A second unavailable member costs the quorum: the gate is asked before each restart.
 - Without a quorum, one member alone cannot become healthy: the members restart together. Unless they report that they
@@ -36,6 +37,7 @@ from ...plan.permit import permit
 from ...plan.quorum_gate import Act, Intent, may
 from ...plan.step import Gate, Plan, Stage
 from ...values.codes import Coded
+from .restart_upgrade import review_upgrade
 from .start_refusals import refuse_diverging_start
 
 
@@ -46,8 +48,12 @@ def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:
     state = session.observer.with_unusable(state, on_disk.result())
     restart_plan = plan(installation, state, nodes).with_notes(installation.restart_notes())
     refuse_diverging_start(session, state, restart_plan)
+    upgrade, backup = review_upgrade(session, state, restart_plan.hosts)
+    restart_plan = restart_plan.then(upgrade)
 
     def restart_and_verify(session: ConfirmedSession) -> None:
+        if backup:
+            backup.take(session, consent)
         after = session.execute(restart_plan, state) or observe_stable(session)
         _verify(restart_plan, state, after)
 

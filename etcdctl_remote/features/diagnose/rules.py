@@ -210,7 +210,7 @@ def large_log(member: MemberEvidence, evidence: Evidence) -> Iterator[Sign]:
     if database and unusual and wal.outgrows(database):
         yield Sign(
             f"its log takes {size(wal.size)}, beside a database of {size(database)}",
-            wal_size.advise_shrinking(wording_of(evidence.cluster)),
+            wal.advise_shrinking(wording_of(evidence.cluster)),
         )
 
 

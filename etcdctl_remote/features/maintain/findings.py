@@ -23,7 +23,7 @@ HARMLESS = frozenset({
 """The advice of `status` that is no reason for a mail every hour, while the cluster is healthy."""
 
 
-LASTING = frozenset({"alarm", "quota-nearly-full", "few-inodes", "unreachable"})
+LASTING = frozenset({"alarm", "quota-nearly-full", "disk-nearly-full", "few-inodes", "unreachable"})
 """The findings that a running change does not explain. All others wait for the next run, which sees its result."""
 TAKES_HOSTS_AWAY = ("reboot", "readdress")
 

@@ -29,10 +29,10 @@ from ...observed.state import ClusterState
 from ...plan import conditions
 from ...plan.permit import risks
 from ...plan.step import Note, Plan, Stage
+from ..backups.first_backup import prepare_backup
 from ..clients import endpoint_change
 from . import release_change, upgrade_path, version_conditions
 from .auth_check import refuse_status_denied
-from .first_backup import prepare_backup
 from .inventory_version import record_version, refuse_unfit_settings, refuse_unwritable_version
 from .put_back import find_stranded, put_back_stranded
 from .release_change import ReleaseChange

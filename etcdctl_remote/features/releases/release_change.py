@@ -26,8 +26,8 @@ from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.quorum_gate import Risk
 from ...plan.step import Plan, Stage, Step
+from ..backups.first_backup import FirstBackup
 from ..compare.refusals import refuse_different
-from .first_backup import FirstBackup
 from .steps.release import CheckV2Store
 
 RERUN = "run the same command again: it continues where it stopped"

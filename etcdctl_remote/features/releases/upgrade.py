@@ -36,11 +36,11 @@ from ...observed.state import ClusterState
 from ...plan.permit import risks
 from ...plan.step import Plan, Stage
 from ...values.dangers import Circumstance, Danger
+from ..backups.first_backup import prepare_backup
 from ..patroni import patroni
 from ..patroni.record import paused_by_us
 from . import checkpoint, leave_v2, put_back, release_change, upgrade_path, v2_usage, version_conditions
 from .auth_check import check_clients, refuse_status_denied
-from .first_backup import prepare_backup
 from .inventory_version import record_version, refuse_unfit_settings, refuse_unwritable_version
 from .put_back import find_stranded, put_back_stranded
 from .release_change import ReleaseChange

@@ -7,18 +7,11 @@ etcd changes one minor version at a time, and some upgrades must start from a re
 from collections.abc import Mapping, Sequence
 
 from ...desired.etcd import versions
+from ...desired.etcd.versions import FLOORS, is_below_floor
 from ...desired.inventory.model import Version
 from ...engine.rollout.checks.release import command_to_change
 from ...errors import Refused, UsageError
 
-FLOORS: dict[str, tuple[str, str]] = {
-    "3.5": (
-        "3.5.32",
-        "older patches may store the member list incompletely where 3.6 reads it (#20793, #20967)",
-    ),
-    "3.6": ("3.6.11", "etcd's upgrade guide for 3.7 requires it"),
-}
-"""The patch that every member must run before an upgrade to the next minor version, and why."""
 MANUAL_DOWNGRADE_GUIDE = "https://etcd.io/docs/v3.5/downgrades/downgrade_3_5/"  # from 3.5 to 3.4
 
 
@@ -93,17 +86,9 @@ def _why_needed(stop: Version, first_minor: str) -> str:
 
 def _required_patch(lowest: Version, highest: Version, target: Version) -> tuple[Version, ...]:
     """Return the patch to run first if the oldest member is below its floor and must change its minor version; else ()."""
-    if lowest.minor_version == target.minor_version or not _is_below_floor(lowest):
+    if lowest.minor_version == target.minor_version or not is_below_floor(lowest):
         return ()
     return (max(versions.newest(lowest.minor_version), highest),)
-
-
-def _is_below_floor(version: Version) -> bool:
-    """Whether a patch is too old to run beside the next minor version."""
-    if version.minor_version not in FLOORS:
-        return False
-    floor, _ = FLOORS[version.minor_version]
-    return version < Version.parse(floor)
 
 
 def _refuse_unknown_minors(running: Mapping[str, Version]) -> None:
@@ -129,7 +114,7 @@ def _refuse_too_far_apart(running: Mapping[str, Version], lowest: Version, highe
             f"undo the manual version change by hand, so that no member is newer than {newest_allowed}",
             by_node,
         )
-    if distance == 1 and _is_below_floor(lowest):
+    if distance == 1 and is_below_floor(lowest):
         floor, why = FLOORS[lowest.minor_version]
         raise Refused.unchanged(
             f"an upgrade to {highest.minor_version} was started too early: a member runs {lowest} and must run {floor} "
@@ -166,7 +151,7 @@ def check_downgrade(running: Mapping[str, Version], target: Version) -> bool:
             f"format ({MANUAL_DOWNGRADE_GUIDE})",
         )
     # A target below the floor is allowed only if a member already runs it.
-    if distance == 1 and _is_below_floor(target) and target not in running.values():
+    if distance == 1 and is_below_floor(target) and target not in running.values():
         raise Refused.unchanged(
             f"{_members_on(running, highest)}, and {target} is too old to run beside it",
             f"run `downgrade --to {target.minor_version}`, then `downgrade --to {target}`",

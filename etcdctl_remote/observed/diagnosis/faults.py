@@ -25,8 +25,10 @@ from .remedies import runner_on, wording_of, wording_on
 from .split import serves_alone
 from .start_obstacles import doubts, fails_to_start, obstacles
 from .stray_data import describe_stray_data
-from .unreachable import describe_unreachable
 from .vacancies import vacancies
+lazy from .filling_disk import describe_filling
+lazy from .next_version import describe_next_change
+lazy from .unreachable import describe_unreachable
 
 
 class Fault(enum.Enum):
@@ -314,6 +316,8 @@ def _risks(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusR
     for row in all_rows:
         if (host := state.hosts.get(row.node or "")) and host.installed:
             yield from ((row, warning) for warning in few_inodes(host))
+            if host.disk and host.disk.log_files and (filling := describe_filling(host, host.disk)):
+                yield row, filling
             if host.health.ok:
                 yield from (
                     (row, risk)
@@ -332,6 +336,8 @@ def _risks_of_next_start(cluster: ClusterSpec, host: HostState, unused: Sequence
     """Warn of what the next start of a healthy member would meet. `unused` are the settings that it has not loaded."""
     name = host.node
     yield from (doubt.of(name, " may not start again: ") for doubt in doubts(host))
+    if host.next_start.version and (other_version := describe_next_change(host)):
+        yield other_version
     if host.unit.enabled == "disabled":
         fix = (
             run("deploy")

@@ -60,6 +60,8 @@ class NextStart:
     """Whether both meta pages of its database are overwritten."""
     database_deleted: bool = False
     """Whether the running etcd has a database open that is no longer in its data directory."""
+    version: str = ""
+    """The version of its program, if that is another file than the running etcd has loaded."""
 
 
 def read_next_start(lines: Sequence[str]) -> NextStart:
@@ -90,6 +92,7 @@ def read_next_start(lines: Sequence[str]) -> NextStart:
         flags=tuple(flag.lstrip("-") for flag in facts.get("flags", "").split()),
         database_damaged=facts.get("database") == "damaged",
         database_deleted=facts.get("database") == "deleted",
+        version=untrusted.matching(untrusted.RELEASE, facts.get("next-version")),
     )
 
 

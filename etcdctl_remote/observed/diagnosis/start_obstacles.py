@@ -22,6 +22,7 @@ from .limits import advise_disabling, low_limits, reached_limit
 from .log_patterns import Topic
 from .log_reader import RECENT
 from .remedies import OURS, command_for_lost_data, kubelet_retries, runner_on, wording_on
+lazy from .filling_disk import advise_room, describe_contents
 
 STARTUP_SECONDS = 5.0
 """A process that has run this long has opened its data, so an earlier failure to read that data no longer counts."""
@@ -187,21 +188,20 @@ def _disk(host: HostState) -> Iterator[Finding]:
             f"the disk {disk.mount} on {host.node} is full ({share} %, {size(disk.free)} of {size(disk.size)} free), "
             f"and etcd exits without {size(SEGMENT)} for its log"
         )
-        yield _no_room(
-            host, problem, "free some space", f"sudo du -axh -d 2 {shlex.quote(disk.mount)} | sort -h | tail"
-        )
+        start = None if host.health.serves_reads else wording_on(host).start()
+        yield _no_room(host, problem, advise_room(host, disk, then=start), *describe_contents(host, disk))
     if (inodes := host.inodes) and inodes.free < FEWEST_INODES:
         mount = shlex.quote(inodes.mount)
         problem = f"the disk {inodes.mount} on {host.node} has no inodes left for new files (`df -i {mount}`)"
-        search = f"sudo du --inodes -x -d 2 {mount} | sort -n | tail"
-        yield _no_room(host, problem, "delete files that are not etcd's", search)
+        search = on_host(host.node, f"sudo du --inodes -x -d 2 {mount} | sort -n | tail", "see")
+        delete = _then_start(host, by_hand("delete files that are not etcd's"))
+        yield _no_room(host, problem, steps(delete, when("to find what fills the disk", search)))
 
 
-def _no_room(host: HostState, problem: str, fix: str, search: str) -> Finding:
-    look = when("to find what fills the disk", on_host(host.node, search, "see"))
+def _no_room(host: HostState, problem: str, fix: Fix, *details: str) -> Finding:
     is_down_with_data = host.data is Data.MEMBER and not host.health.serves_reads
-    finding = needs_repair(problem, steps(_then_start(host, by_hand(fix)), look))
-    return replace(finding, details=("Its data is not lost",) if is_down_with_data else ())
+    safe = ("Its data is not lost",) if is_down_with_data else ()
+    return replace(needs_repair(problem, fix), details=(*safe, *details))
 
 
 def _then_start(host: HostState, fix: Fix) -> Fix:

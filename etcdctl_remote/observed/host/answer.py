@@ -74,7 +74,7 @@ def _with_surroundings(state: HostState, answer: Mapping[str, list[str]]) -> Hos
         state,
         user_exists=bool(answer.get("user")),
         paths=_paths(answer),
-        disk=disk(answer.get("disk", [])),
+        disk=disk(answer.get("disk", []), answer.get("log files", [])),
         inodes=inodes(answer.get("inodes", [])),
         unlinked_log="unlinked" in answer.get("unmounted", []),
         unmounted=mounts(answer.get("unmounted", [])),

@@ -3,6 +3,7 @@
 import re
 import shlex
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from ...values import untrusted
 from ...values.finding import Finding
@@ -20,9 +21,12 @@ _LINE = re.compile(r"\S+ +([0-9]{1,15}) +[0-9]+ +([0-9]{1,15}) +[0-9]{1,3}% +(/.
 """A line of `df`. The groups are the size, the free amount and the mount point."""
 
 
-def disk(lines: Sequence[str]) -> Disk | None:
+def disk(lines: Sequence[str], log_files: Sequence[str] = ()) -> Disk | None:
     """Read the disk of the data or of the log, whichever has less free space. None: unknown."""
-    return _fullest(lines, unit=1 << 10)  # `df` counts in KiB
+    fullest = _fullest(lines, unit=1 << 10)  # `df` counts in KiB
+    of_log = _fullest(lines[-1:], unit=1 << 10)
+    has_log = fullest and of_log and fullest.mount == of_log.mount
+    return replace(fullest, log_files=tuple(log_files)) if fullest and has_log else fullest
 
 
 def inodes(lines: Sequence[str]) -> Disk | None:

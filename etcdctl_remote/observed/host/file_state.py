@@ -61,6 +61,8 @@ class Disk:
     mount: str
     size: int
     free: int
+    log_files: tuple[str, ...] = ()
+    """The lines of `lib/log_files.sh`, if this disk has the log and is three quarters full."""
 
 
 @dataclass(frozen=True)

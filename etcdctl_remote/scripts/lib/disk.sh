@@ -1,9 +1,10 @@
 #!/bin/sh
 # Functions that print the free space and the missing mounts of `$data` and `$wal`.
 
+. lib/log_files.sh
 . lib/unmounted.sh
 
-# One `df` gives both sections, each with the columns of `df -P`.
+# One `df` gives both sections, each with the columns of `df -P`. The log is listed if a disk is three quarters full.
 disks() {
   space=''
   inodes=''
@@ -17,6 +18,12 @@ EOF
   printf %s "$space"
   section inodes
   printf %s "$inodes"
+  case $space in
+    *' 7'[5-9]'% /'* | *' '[89][0-9]'% /'* | *' 100% /'*)
+      section 'log files'
+      print_log_files "${wal:-$data/member}/wal"
+      ;;
+  esac
 }
 
 # Mounts that systemd knows but has not mounted, at and above the directories of a member whose log is missing; and

@@ -1,6 +1,8 @@
 #!/bin/sh
-# Functions that print what the next start of the installed etcd would find: its user, files, limits and database.
+# Functions that print what the next start of the installed etcd would find: its user, files, limits and version.
 # Part of `observe/host.sh`, whose variables and functions they use.
+
+. lib/version_of.sh
 
 next_start() {
   find_value "$unit" User=
@@ -21,6 +23,11 @@ next_start() {
   each_line "$unit" needed
   [ ! -s "$data/member/snap/db" ] || meta_at 0 || meta_at 4096 || meta_at 16384 || meta_at 65536 || echo database=damaged
   print_if_database_deleted "$pid"
+  # A link into our releases may have been switched by an upgrade, which has the restart in its plan.
+  for path in "$releases"/v*/etcd; do
+    [ ! "${etcdctl%ctl}" -ef "$path" ] || return 0
+  done
+  print_if_program_replaced "$pid" "${etcdctl%ctl}"
 }
 
 accounts() {

@@ -6,6 +6,7 @@
 . lib/as_process.sh
 . lib/owned.sh
 . lib/say.sh
+. lib/version_of.sh
 
 # $1 a process, $2 a directory: the tools there, each with its version
 tools() {
@@ -24,6 +25,7 @@ id -un -- "$(sed -n 's/^Uid:[[:space:]]*\([0-9]*\).*/\1/p' "$process/status")" |
 sed -n 's/^Max open files *\([0-9]*\).*/\1/p' "$process/limits" | say files
 grep -zE '^GO(MAXPROCS|GC|MEMLIMIT|DEBUG)=' "$process/environ" | say runtime
 as_process "$pid" timeout 5 /proc/self/fd/8 --version 8<"$process/exe" </dev/null | sed -n 's/^etcd Version: //p' | say version
+print_if_program_replaced "$pid" "${program% (deleted)}" | sed 's/.*=//' | say next_version
 for place in "${program%/*}" /usr/local/bin /usr/bin; do
   tools "$pid" "$place" </dev/null
 done | say tools

@@ -23,6 +23,7 @@ from ....observed.connectivity.wire import LINK_SECONDS, active_peers
 from ....observed.data import quota
 from ....observed.diagnosis.examine import LINES, failure_in
 from ....observed.diagnosis.first_identity import started_alone
+from ....observed.diagnosis.next_version import with_forbidden_version
 from ....observed.diagnosis.split import without_split
 from ....observed.diagnosis.start_obstacles import STARTUP_SECONDS
 from ....observed.diagnosis.unit_process import stray_process, unheard_start
@@ -73,7 +74,8 @@ class AttachedObserver(Observer):
         with ExitStack() as stack:
             opened, failed = self.fleet.ask_all(partial(self._open, stack), "observe")
             began = clock()  # the age of the answers counts from here
-            hosts, _ = self.fleet.ask(opened, partial(self._ask, dials), "observe")
+            answered, _ = self.fleet.ask(opened, partial(self._ask, dials), "observe")
+        hosts = {name: with_forbidden_version(host) for name, host in answered.items()}
         self.contact.last_seen.update(hosts)
         problems = {**self.unreachable, **failed, **self._alone_without_v3_keys(hosts)}
         hosts = {name: host for name, host in hosts.items() if name not in problems}
@@ -344,7 +346,15 @@ def read_host(cluster: ClusterSpec, member: Located, host: Host) -> HostState:
     """Read a host; NotOurs if its data is another cluster's. It has no marker, so one is made from the IDs in etcd's WAL."""
     etcd = member.etcd
     wrapped = "wrapped" if etcd.is_wrapped else ""
-    values = (etcd.runner.service, member.data, member.wal, str(etcd.pid), Layout.PENDING_CHANGE, wrapped)
+    values = (
+        etcd.runner.service,
+        member.data,
+        member.wal,
+        str(etcd.pid),
+        Layout.PENDING_CHANGE,
+        wrapped,
+        etcd.program,
+    )
     command = Command(scripts.load("attach/host"), values, "observe", writes=False, timeout=30)
     before = time.time()
     answer = host.run(command).text

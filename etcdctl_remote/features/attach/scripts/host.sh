@@ -2,7 +2,7 @@
 # Print the sections of `observe/host.sh` that also describe a member which we do not manage.
 # Arguments: $1 its unit, or nothing; $2 its data directory; $3 its `wal-dir`, or nothing; $4 the id of
 # its process as last seen, or 0; $5 the note of an unfinished member change; $6 `wrapped` if the unit's main process
-# may be another one than etcd.
+# may be another one than etcd; $7 the program that the unit starts, or nothing.
 # Writes: nothing.
 
 . lib/disk.sh
@@ -10,6 +10,7 @@
 . lib/holds.sh
 . lib/host_activity.sh
 . lib/section.sh
+. lib/version_of.sh
 
 # etcd lengthens even an empty database by 16 MiB, which take no room until they are written.
 database_bytes() {
@@ -53,6 +54,7 @@ log_directory=$3
 known_pid=$4
 note=${5-}
 wrapped=${6-}
+program=${7-}
 pid=0
 each_etcd_process take_if_member
 
@@ -83,6 +85,10 @@ data_holds
 disks
 section start
 print_if_database_deleted "$pid" 2>/dev/null
+if [ -n "$service" ] && [ -z "$wrapped" ]; then
+  [ -n "$program" ] || program=$(readlink "/proc/$pid/exe") # a script starts it
+  print_if_program_replaced "$pid" "${program% (deleted)}" 2>/dev/null
+fi
 section takes
 database_bytes 2>/dev/null
 section unmounted

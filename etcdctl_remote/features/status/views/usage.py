@@ -9,7 +9,6 @@ from dataclasses import dataclass
 from ....console.terminal.style import Paint
 from ....console.terminal.tables import Cell, Table
 from ....desired.layout import CANARY_KEYS
-from ....observed.data.wal_size import advise_shrinking
 from ....observed.diagnosis.remedies import OURS, Remedy, Wording
 from ....values import untrusted
 from ....values.quantities import size
@@ -87,7 +86,7 @@ def _advice(usage: Usage, wording: Wording, retention: str) -> Iterator[str]:
     if usage.free >= threshold:
         yield f"free pages: `defrag --size 1 --free {100 * ADVICE_SHARE:.0f}` returns them to the disk"
     if usage.wal and usage.wal.outgrows(usage.size):
-        yield f"write-ahead log: {advise_shrinking(wording)}"
+        yield f"write-ahead log: {usage.wal.advise_shrinking(wording)}"
 
 
 def _prefix_table(tree: Share) -> Table:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdctl_remote.features.releases import first_backup
+from etcdctl_remote.features.backups import first_backup
 from tests.simulation.endings import deployed_site
 from tests.unit.features.converge.commits import OLD
 

@@ -7,7 +7,7 @@ import pytest
 
 from etcdctl_remote.engine.rollout import apply
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.features.releases import first_backup
+from etcdctl_remote.features.backups import first_backup
 from etcdctl_remote.plan.steps.trial_start import TrialStart
 from tests.simulation.accounts import accounts_in
 from tests.simulation.endings import Change, advice_of_status, deployed_site, node_line

@@ -4,7 +4,7 @@ from datetime import timedelta
 
 import pytest
 
-from etcdctl_remote.features.releases import first_backup
+from etcdctl_remote.features.backups import first_backup
 from tests.simulation.two_folders import differences, readers, two_folders
 from tests.unit.features.team.edits import EDITS, KEYS, OF_ATTACHED, schema_keys
 from tests.unit.memory_folders import in_memory

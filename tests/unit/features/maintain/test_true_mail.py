@@ -8,7 +8,7 @@ import pytest
 
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Locked
-from etcdctl_remote.features.releases import first_backup
+from etcdctl_remote.features.backups import first_backup
 from etcdctl_remote.tasks.runner import checked_session
 from tests.simulation.endings import INVENTORY, commands_in, node_line
 from tests.simulation.parts.releases import Releases

@@ -3,7 +3,7 @@
 import pytest
 
 from etcdctl_remote.desired.layout import Layout
-from etcdctl_remote.features.releases import first_backup
+from etcdctl_remote.features.backups import first_backup
 from tests.simulation.endings import advice_of_status, commands_in, deployed_site, node_line
 from tests.simulation.folder_copies import FolderCopy
 from tests.unit.features.converge.commits import add, check_out, inventory_of, retire

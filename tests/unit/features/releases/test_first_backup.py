@@ -9,10 +9,10 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Failed, Refused
+from etcdctl_remote.features.backups import first_backup
 from etcdctl_remote.features.backups.locations.folder import Folder
 from etcdctl_remote.features.backups.save import BackupRequest
 from etcdctl_remote.features.backups.stored.listing import read_listing
-from etcdctl_remote.features.releases import first_backup
 from etcdctl_remote.features.releases.v2_keys_file import V2KeysFile
 from etcdctl_remote.observed.data.v2_store import V2Key
 from tests.simulation.deployment import Deployment

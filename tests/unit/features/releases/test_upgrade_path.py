@@ -60,7 +60,7 @@ def test_every_version_pair_gets_a_valid_minimal_upgrade_path(target: Version) -
         # The path has one stop for each line, and one more if the start is too old a patch to leave its line.
         lines_ahead = minor_index(target) - minor_index(start)
         if lines_ahead:
-            floor = upgrade_path.FLOORS.get(start.minor_version)  # (release, reason), or None
+            floor = versions.FLOORS.get(start.minor_version)  # (release, reason), or None
             is_too_old = bool(floor and start < Version.parse(floor[0]))
             assert len(stops) == lines_ahead + int(is_too_old)
         else:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from etcdctl_remote.features.releases import first_backup
+from etcdctl_remote.features.backups import first_backup
 from etcdctl_remote.tasks.collection import all_tasks
 from tests import exit_codes
 from tests.simulation.endings import allow_rebuilds, take_simulated_backups

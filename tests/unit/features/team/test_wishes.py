@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.features.releases import first_backup
+from etcdctl_remote.features.backups import first_backup
 from etcdctl_remote.pki.store import Store
 from tests import exit_codes
 from tests.simulation.two_folders import ANN, BOB, differences, readers, two_folders

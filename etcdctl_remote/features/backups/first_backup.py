@@ -1,4 +1,4 @@
-"""The backup that comes before the first restart of an upgrade or a downgrade. It is an ordinary one, as of `backup`.
+"""The backup that comes before the first restart of a change of version. It is an ordinary one, as of `backup`.
 
 One location is enough. Going on without a usable backup is a danger: the plan shows it if no location answers, and the
 operator is asked again if that turns out only later. The backup comes before every step, so a no still changes nothing.
@@ -17,15 +17,15 @@ from ...engine.session.session import Session
 from ...errors import Failed, Problem
 from ...plan.step import Plan
 from ...values.dangers import Circumstance, Danger
-from ..backups.deployed_rules import exposures
-from ..backups.locations.open import open_backup_store
-from ..backups.locations.store import BackupStore
-from ..backups.save import BackupRequest, backup, refuse_locked_out
-from ..backups.stored.listing import Listing, read_listing
-from ..backups.stored.manifest import Manifest
-from ..backups.stored.marks import BackupMark, find_marks, marked, store_mark
-from ..backups.stored.provenance import read_provenance
-from ..backups.with_pki import seal_pki
+from .deployed_rules import exposures
+from .locations.open import open_backup_store
+from .locations.store import BackupStore
+from .save import BackupRequest, backup, refuse_locked_out
+from .stored.listing import Listing, read_listing
+from .stored.manifest import Manifest
+from .stored.marks import BackupMark, find_marks, marked, store_mark
+from .stored.provenance import read_provenance
+from .with_pki import seal_pki
 
 RECENT = timedelta(days=1)
 """The maximum age of the backup that an interrupted or paused change relies on."""
