@@ -41,7 +41,9 @@ LOOKS = (
     *("etcdctl -c version --node n1", "diagnose", "compare", "usage", "certs.list", "check", "plan"),
     *("backup.save", "backup.list", "backup.verify", "maintain", "deploy"),
 )
-"""These change nothing that a later task sees, so they also run beside a stopped member and a silent host."""
+"""These change nothing that a later task sees, so they also run beside a stopped member and an absent host."""
+LINKS_END = 10
+"""Seconds within which members notice that a peer is gone."""
 NOT_TIMED = {
     "salvage": "it has a benchmark of its own",
     **dict.fromkeys(("lab.up", "lab.list", "lab.down"), "it waits for the container engine"),
@@ -109,6 +111,10 @@ class Tour:
         faults.close(node, 22)
         for line in LOOKS:
             self.time(line, note="a host silent", exits=FOUND_A_FAULT)
+        faults.isolate(self.members, node)
+        time.sleep(LINKS_END)
+        for line in LOOKS:
+            self.time(line, note="a host lost", exits=FOUND_A_FAULT)
         faults.rejoin(self.members)
 
     def _keep(self) -> None:

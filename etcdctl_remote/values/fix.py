@@ -41,6 +41,9 @@ class FixStep:
         host = self.action.host if isinstance(self.action, ShellLine) else ""
         return f"`{self.action}`{f' on {host}' if host else ''}{self.remark}"
 
+    def calls(self, task: str) -> bool:
+        return isinstance(self.action, TaskCall) and self.action.task == task
+
     def clause(self, before: FixStep | None) -> str:
         """Word the step. In "run `backup`, then `start`", the second command needs no verb."""
         continues = before and self.joint and not (before.remark or self.condition)
@@ -85,7 +88,10 @@ class Fix:
         return self._with_remark(f" {words}")
 
     def has_task(self, task: str) -> bool:
-        return any(isinstance(step.action, TaskCall) and step.action.task == task for step in self.steps)
+        return any(step.calls(task) for step in self.steps)
+
+    def without(self, task: str) -> Fix:
+        return Fix(tuple(step for step in self.steps if not step.calls(task)))
 
     @property
     def only_reads(self) -> bool:

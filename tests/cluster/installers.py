@@ -104,7 +104,7 @@ INSTALLERS = {
 
 
 @contextmanager
-def installed_cluster(lab, installer, folder):
+def installed_cluster(lab, installer, folder, *, serves=True):
     """Install and start the cluster, without an inventory. `folder` gets `ca.crt`, `ca.key` and a client's `client.pem`."""
     lab.inventory.unlink()
     files = _certificates(lab, installer, folder)
@@ -114,7 +114,7 @@ def installed_cluster(lab, installer, folder):
         else:
             preinstalled.preinstall(lab, installer.version, archives.ensure(installer.version))
         each(lab.nodes, lambda node: _install(lab, node, installer, files[node.name]))
-        for node in lab.nodes:
+        for node in lab.nodes if serves else ():
             until(lambda node=node: _serves(node, installer), f"etcd on {node.name}")
         yield
     finally:

@@ -15,6 +15,7 @@ from etcdctl_remote.errors import CommandFailed, Failed, LoginFailed, Unreachabl
 from etcdctl_remote.remote import fleet as fleets
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Host
+from etcdctl_remote.remote.wire import LOST_SECONDS, HostLost
 from tests import exit_codes
 from tests.ports import free_port
 from tests.waiting import PATIENCE, until
@@ -200,3 +201,29 @@ def start_program(server: Sshd, work: str, code: str = PROGRAM) -> subprocess.Po
     assert running.stdout is not None
     assert running.stdout.readline() == "going\n"
     return running
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_lost", [True, False])
+def test_a_silent_port_is_given_up_early_only_if_the_others_have_lost_its_host(server, is_lost):
+    asked = []
+
+    def misses_all_others(connected):
+        asked.append(list(connected.hosts))
+        return is_lost
+
+    # Once its queue is full, a listener leaves further connections without an answer.
+    with (
+        socket.create_server(("127.0.0.1", 0), backlog=0) as full,
+        socket.create_connection(full.getsockname()),
+    ):
+        cluster = server.cluster("n1")
+        silent = NodeSpec("n2", "127.0.0.1", ssh=server.ssh(port=full.getsockname()[1]))
+        fleet, problems = Fleet.connect(
+            replace(cluster, nodes=(*cluster.nodes, silent)),
+            patience=replace(PATIENT, connect=PATIENCE if is_lost else 3 * LOST_SECONDS),
+            require_all=False,
+            misses_all_others=misses_all_others,
+        )
+    fleet.close()
+    assert (asked, isinstance(problems["n2"], HostLost)) == ([["n1"]], is_lost)

@@ -107,7 +107,10 @@ def diagnose(session: Session, since: int) -> Findings:
     evidence = Evidence(session.cluster, members, time.time() - since, time.time())
     gaps += _grouped_gaps(evidence, down)
     # Only after the samples, which would otherwise measure the test writes.
-    no_writes = [FoundCause("a member that takes no writes", fault) for fault in write_faults(session, state)]
+    no_writes = [
+        FoundCause("a member that takes no writes", replace(fault, fix=fault.fix.without("diagnose")))
+        for fault in write_faults(session, state)
+    ]
     found_causes = with_outages(session.cluster, state, [*no_writes, *causes(evidence)])
     told_to_stop = await_result("the signals that etcd received", finding_signals, otherwise=[])
     found_causes = with_stop_signals(found_causes, told_to_stop)

@@ -3,7 +3,7 @@
 The advice is left to `status`, which also knows the certificates and any unfinished task.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
@@ -15,7 +15,7 @@ from ...observed.member.alarms import active_alarms
 from ...observed.rows import outside_code, rows
 from ...observed.state import ClusterState
 from ...values.finding import Finding
-from ...values.fix import see, steps, when
+from ...values.fix import NO_FIX, see, steps, when
 from ...values.quantities import pluralize
 from .rules import FoundCause
 
@@ -29,6 +29,8 @@ TITLES = {
 }
 SYMPTOMS = ("no-quorum", "no-response")
 """The outages that may only be the effect of another cause, and so are listed after those."""
+_LED_HERE = ("no-writes", "memory-limit")
+"""The causes for which `status` leads to `diagnose`. On their nodes, an outage does not lead back."""
 
 
 def with_outages(cluster: ClusterSpec, state: ClusterState, slow: Sequence[FoundCause]) -> list[FoundCause]:
@@ -36,7 +38,8 @@ def with_outages(cluster: ClusterSpec, state: ClusterState, slow: Sequence[Found
 
     The order is: outages other than `SYMPTOMS`, causes that still last, `SYMPTOMS`, and causes that have ended.
     """
-    outages = list(_outages(cluster, state))
+    explained = {node for cause in slow if cause.finding.code in _LED_HERE for node in cause.finding.nodes}
+    outages = list(_outages(cluster, state, explained))
     return [
         *(cause for cause in outages if cause.finding.code not in SYMPTOMS),
         *(cause for cause in slow if cause.ended_at is None),
@@ -52,13 +55,14 @@ def with_stop_signals(causes: Sequence[FoundCause], told_to_stop: Sequence[Findi
     return [*(FoundCause("a member that is told to stop", finding) for finding in told_to_stop), *others]
 
 
-def _outages(cluster: ClusterSpec, state: ClusterState) -> Iterator[FoundCause]:
+def _outages(cluster: ClusterSpec, state: ClusterState, explained: Collection[str]) -> Iterator[FoundCause]:
     members = rows(cluster, state, cert_days={})
     for row in members:
         # A node that has not joined yet is no outage.
         joined = member_of_row(state, row) or not state.members or (row.node in state.installed)
         if row.node and joined and (outage := _outage(cluster, state, row)):
-            fix = steps(see("status").which("says why, and what to do"), outage.fix)
+            why = NO_FIX if row.node in explained else see("status").which("says why, and what to do")
+            fix = steps(why, outage.fix)
             yield FoundCause(TITLES[outage.code], replace(outage, fix=fix, nodes=(row.node,)))
     for alarm in active_alarms(state, members):
         yield FoundCause("an alarm", replace(alarm.finding, nodes=(alarm.who,)))

@@ -16,6 +16,7 @@ from ...observed.connectivity.client_check import verifies
 from ...observed.connectivity.evidence import Attempt, ConnectionEvidence
 from ...observed.connectivity.setup import Port
 from ...observed.connectivity.wording import Connectivity, without_cause
+from ...observed.diagnosis.data_loss import never_joined
 from ...observed.diagnosis.member_cause import nodes_with_own_cause
 from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.state import ClusterState, quorum
@@ -30,7 +31,8 @@ def find_connection_causes(
     """Test the connections of all members but those `left_out`. Return the findings, and the outcome of each link."""
     left_out = {*left_out, *nodes_with_own_cause(session.cluster, state)}
     test = follow_connections(session, state, left_out, revision_fell=revision_fell)
-    lost_data = {node for node in state.hosts if _may_have_lost_data(session.cluster, test.evidence, node)}
+    joined = (node for node in state.hosts if not never_joined(session.cluster, state, node))
+    lost_data = {node for node in joined if _may_have_lost_data(session.cluster, test.evidence, node)}
     causes = [
         _placed(cause, state, keeps_advice=left_out | lost_data)
         for cause in test.causes

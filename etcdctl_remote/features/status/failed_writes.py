@@ -93,7 +93,7 @@ def _skips_entries(timeouts: WriteTimeouts, name: str) -> bool:
 
 def _unanswered_fault(node: str) -> Finding:
     fix = steps(
-        "check the members' disks and the links between them", see("diagnose").also(see("logs", node=node))
+        "check the members' disks and the links between them", see("logs", node=node).also(see("diagnose"))
     )
     return _no_writes(node, f"it answered a read, but not a test write within {WAIT} s", fix)
 

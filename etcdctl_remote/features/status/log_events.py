@@ -138,6 +138,8 @@ class Log:
     events: tuple[LogEvent, ...] = ()
     complete_since: float = 0.0
     """Older events may be missing. Infinite if nothing could be read."""
+    other_lines: int = 0
+    """How many recent lines are no event, and may be warnings."""
 
     def of(self, *kinds: EventKind) -> list[LogEvent]:
         return [event for event in self.events if event.kind in kinds]
@@ -148,7 +150,8 @@ def read(host: Host, since: int, runner: Runner = OUR_UNIT) -> Log:
     if not isinstance(runner, Unit):
         lines = list(filter(None, map(journal_lines.parse, runner.log(host, LINES, since=since))))
         events = filter(None, (_event_at(line.at, line.text, systemd=False) for line in lines))
-        return Log(tuple(events), complete_since=lines[0].at if len(lines) == LINES else 0.0)
+        warnings = sum(line.level not in ("", "info") for line in lines)
+        return Log(tuple(events), lines[0].at if len(lines) == LINES else 0.0, other_lines=warnings)
     words = (str(since), str(SECONDS), "|".join(_TEXTS), runner.name)
     command = Command(
         scripts.load("status/diagnose/log"), words, "read etcd's log", writes=False, timeout=SECONDS + 3
@@ -161,7 +164,16 @@ def parse(text: str) -> Log:
     events = filter(None, map(_event, reversed(text.split("\n"))))
     cut = re.search(r"^incomplete before ?(.*)$", text, re.M)  # the script has left out older lines
     complete_since = (untrusted.seconds(cut[1]) or math.inf) if cut else 0.0
-    return Log(tuple(sorted(events, key=lambda event: event.at)), complete_since)
+    others = re.search(r"^other lines ([0-9]{1,12})$", text, re.M)
+    return Log(
+        tuple(sorted(events, key=lambda event: event.at)), complete_since, int(others[1]) if others else 0
+    )
+
+
+def is_event(text: str) -> bool:
+    """Whether a line of etcd has the text of an event, or of one that is left out as harmless."""
+    message = to_structured(LogEntry.read(text)).text
+    return any(kind.value in message for kind in EventKind if kind not in _OF_SYSTEMD)
 
 
 def _event(line: str) -> LogEvent | None:

@@ -23,6 +23,7 @@ from .status_advice import advise
 
 if TYPE_CHECKING:
     from ...observed.host.change_record import Record
+    from .log_warnings import LogWarning
     from .protection import Protection
 
 State = Literal["healthy", "degraded", "down", "unknown"]
@@ -70,6 +71,8 @@ class Status:
     gap: InventoryGap = field(default_factory=InventoryGap)
     changed_by: str = ""
     """The task of another run that is changing the cluster now."""
+    log_warnings: tuple[LogWarning, ...] = ()
+    """They are only shown: they change no state, and are no advice."""
 
     def has_expiring_certificate(self, row: StatusRow) -> bool:
         expiring = (finding for finding in self.findings if finding.code == "certificate-expiring")

@@ -36,6 +36,7 @@ from .connection_faults import connection_faults
 from .during_restore import advise_during_restore, unless_restoring
 from .inventory_gap import find_gap
 from .log_events import SLOW, Log
+from .log_warnings import frequent_warnings, memory_kills, unexplained_kills
 from .own_installation import installation_findings
 from .protection import Protection, judge_protection
 from .rejections import rejected_clients
@@ -101,6 +102,7 @@ def status(session: Session) -> Status:
     }
     result = report(session.cluster, state, cert_days, _formed_record(read.generation, state))
     _mention_slow_work(session, state, read.logs.result())
+    warnings = start_in_background(frequent_warnings, session, state, read.logs.result())
     stopped = find_told_to_stop(session, state, read.logs.result())
     outdated_keys = (revert.key for revert in unseen_changes(session))
     gap = find_gap(session.cluster, state, session.records, outdated_keys)
@@ -119,6 +121,7 @@ def status(session: Session) -> Status:
         revision_fell=bool(facts.fall),
         protection=_protection(session.cluster, read),
         gap=gap,
+        log_warnings=(*unexplained_kills(state, read.logs.result()), *warnings.result()),
         changed_by=changing_task(session.records, datetime.now(UTC)),
     )
 
@@ -228,6 +231,7 @@ def _about_members(session: Session, facts: _Facts, on_members: Sequence[Finding
     if state.has_quorum and facts.read.auth_is_on.result() is None:
         yield from in_layer(Layer.WARNING, not_checked(session, restoring=restoring))
     yield from rejected_clients(session, state, facts.read.logs.result())
+    yield from memory_kills(state, facts.read.logs.result())
 
 
 def _about_data(cluster: ClusterSpec, facts: _Facts) -> Iterator[Finding]:

@@ -18,6 +18,8 @@ from .log_events import Log
 from .signal_rules import WINDOW, Kubelet, StopEvidence, told_to_stop
 
 MINUTE = 60
+HOUR = 60 * MINUTE
+"""Seconds for which a crash is reported. `diagnose` looks back as far."""
 RECENT_LOG = 11 * MINUTE
 """Seconds of log to read: enough for two starts of a crashing client, as kubelet waits up to five minutes before each."""
 TASK_DELAY = 5.0
@@ -25,10 +27,12 @@ TASK_DELAY = 5.0
 
 
 def read_recent_logs(session: Session, state: ClusterState) -> dict[str, Log]:
-    """Read the last `RECENT_LOG` seconds of each member's log; `WINDOW` seconds if it has stopped within that time."""
+    """Read the last `RECENT_LOG` seconds of each member's log, and more after a stop or a crash."""
 
     def read(observed: HostState) -> Log:
         seconds = WINDOW if _stopped_lately(observed) else RECENT_LOG
+        if observed.unit.crashes and (observed.unit.age or 0) < HOUR:
+            seconds = HOUR
         return log_events.read(
             session.fleet.hosts[observed.node], seconds, session.observer.placement(observed.node).runner
         )

@@ -16,7 +16,7 @@ from ...values.fix import NO_FIX, Fix, by_hand, run, see, steps, when
 from ..data.directory import describe_contents
 from ..health import StatusRow
 from ..host.disk import hidden_data
-from ..member.matching import READDRESS
+from ..member.matching import READDRESS, own_peer_url
 from ..state import EMPTY_DATABASE, ClusterState, Data, HostState, quorum
 from .log_patterns import Topic
 from .remedies import RECOVER, RESTORE, RESTORE_BEST, SALVAGE, Remedy, is_started_by_hand, wording_of
@@ -108,10 +108,31 @@ def describe_loss(cluster: ClusterSpec, state: ClusterState, row: StatusRow) -> 
     # An attached host keeps no marker when its data is lost. So once that cluster has run, each of its nodes counts as a
     # member. An ID in the inventory shows that it has run, and so does a database that is larger than an empty one.
     has_run = cluster.cluster_id is not None or state.formed or host.db_file_bytes > EMPTY_DATABASE
-    counts_as_member = has_run and not is_managed(cluster) and row.role != "unstarted"
+    may_have_joined = row.role != "unstarted" and not never_joined(cluster, state, host.node)
+    counts_as_member = has_run and not is_managed(cluster) and may_have_joined
     was_member = marked or listed or counts_as_member
     proven = runs_without_data(cluster, host) if host.unit.running else was_member
     return describe_missing(cluster, host) if proven else ""
+
+
+def never_joined(cluster: ClusterSpec, state: ClusterState, name: str) -> bool:
+    """Whether a member list without a quorum shows that a node has never run a member: each started one is another's."""
+    started = [member for member in state.last_members if member.started]
+    if state.has_quorum or not started:
+        return never_served(cluster, state)
+    others = [node for node in cluster.nodes if node.name != name]
+    urls = {own_peer_url(cluster, state, node) for node in others} - {
+        own_peer_url(cluster, state, cluster.node(name))
+    }
+    ids = {host.data_member_id for host in state.hosts.values() if host.node != name}
+    return all(member.id in ids or urls.intersection(member.peer_urls) for member in started)
+
+
+def never_served(cluster: ClusterSpec, state: ClusterState) -> bool:
+    """Whether members wait for their first quorum. After a restore by hand they do too, but their databases have keys."""
+    none_started = bool(state.last_members) and not any(member.started for member in state.last_members)
+    all_empty = all(host.db_file_bytes <= EMPTY_DATABASE for host in state.hosts.values())
+    return none_started and all_empty and cluster.cluster_id is None and not is_managed(cluster)
 
 
 def task_to_join(host: HostState | None) -> str:
@@ -312,7 +333,7 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
     ]
     if able >= needed and len(waiting) >= max(voters, able):  # every member runs already
         return see("status").which("tests why they have no quorum although all of them run")
-    if able >= needed or is_new:
+    if able >= needed or is_new or never_served(cluster, state):
         return task
     if state.unreachable:
         if able + len(state.unreachable) < needed:  # even with those hosts, a start would give no quorum

@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Collection, Mapping, Sequence
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from ssl import SSLContext, SSLError
@@ -17,8 +17,8 @@ from ....etcd.api.gateway import ERRORS, Closing, MemberApi
 from ....local.background import result_within, start_in_background
 from ....observed.certificates.on_node import NodeCertificates
 from ....observed.certificates.tls import HTTP2
-from ....observed.connectivity.attempt import Destination, PortRequest, Reach, try_port
-from ....observed.connectivity.setup import MemberSetup, Subject, names_in_inventory
+from ....observed.connectivity.attempt import MEMBERS_PATH, Destination, PortRequest, Reach, try_port
+from ....observed.connectivity.setup import MemberSetup, Subject, names_in_inventory, urls_in
 from ....observed.connectivity.wire import LINK_SECONDS, active_peers
 from ....observed.data import quota
 from ....observed.diagnosis.examine import LINES, failure_in
@@ -31,8 +31,9 @@ from ....observed.host.answer import parse
 from ....observed.host.file_state import Marker
 from ....observed.host.unit_state import UnitConfig, WrongDataDir
 from ....observed.member import answers
+from ....observed.member.etcdctl import listed_by_peer_port
 from ....observed.member.matching import case_matched
-from ....observed.member.member_state import NO_LEADER, Served, Wire
+from ....observed.member.member_state import NO_LEADER, Member, Served, Wire
 from ....observed.state import ClusterState, Data, HostState, NoAnswer, clock
 from ....remote.host import Command, Host
 from ....remote.runners import StaticPod
@@ -106,13 +107,33 @@ class AttachedObserver(Observer):
         return None
 
     def _examine_unhealthy(self, state: ClusterState) -> ClusterState:
+        """Only a member list tells a host that has lost its data from one that has never joined."""
+        needs_list = not state.last_members and any(
+            host.data is not Data.MEMBER for host in state.hosts.values()
+        )
+
         def with_failure(observed: HostState) -> HostState:
+            if needs_list and observed.unit.running and not observed.unit.frozen:
+                observed = replace(observed, own_members=self._ask_peer_port(observed))
             log = self.placement(observed.node).runner.log(self.fleet.hosts[observed.node], LINES)
             return replace(observed, failure=failure_in(observed, log))
 
         unhealthy = {name: host for name, host in state.hosts.items() if not host.health.ok}
         examined, _ = self.fleet.ask(unhealthy, with_failure, "examine")
         return replace(state, hosts={**state.hosts, **examined})
+
+    def _ask_peer_port(self, observed: HostState) -> tuple[Member, ...]:
+        """Ask for a member's own list. The peer port answers before the member is ready."""
+        host = self.fleet.hosts[observed.node]
+        for url in urls_in(observed.installed.peer_url if observed.installed else ""):
+            with suppress(Problem, OSError):
+                request = PortRequest(
+                    self._peer_context(host.name) if url.has_tls else None, MEMBERS_PATH, LINK_SECONDS
+                )
+                return listed_by_peer_port(
+                    try_port(host, Destination(url.host, url.port, LINK_SECONDS), request).body
+                )
+        return ()
 
     def explain(self, state: ClusterState, reason: str) -> Problem:
         """Return a timeout error with the symptom from each failing member's messages.

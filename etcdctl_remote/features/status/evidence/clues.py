@@ -1,6 +1,7 @@
 """Put the evidence on one member into lines: what systemd says, what etcd says, and what differs. Pure."""
 
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import starmap
 
 from ....desired.host import sandbox
 from ....desired.layout import Layout
@@ -39,11 +40,36 @@ def clues(member: HostEvidence, working: Sequence[HostEvidence]) -> tuple[Clue, 
     return (
         *_first_clues("systemd says", _systemd(member)),
         *_first_clues("etcd says", member.log.etcd),
+        *_first_clues(
+            "waits for", () if member.observed.unit.frozen else starmap(_describe_wait, member.waits)
+        ),
         *_first_clues("path", dict.fromkeys(_describe_path(member, state) for state in member.paths)),
         *_first_clues("unit sets", (f"{option}   ({option.place})" for option in notable)),
         *_first_clues("differs", differing),
         *_first_clues("changed", changed),
+        *_first_clues("changed too", _same_changes(member, working)),
     )
+
+
+def _describe_wait(function: str, file: str) -> str:
+    subject = file or "the kernel"
+    if file.startswith(("socket:", "pipe:")):
+        subject = "the reader of a socket or pipe, such as journald for its log"
+    elif "lock" in function and "block" not in function and file.endswith("/db"):
+        subject = f"another process to unlock {file}"
+    return f"{subject}   (a thread hangs in {function})"
+
+
+def _same_changes(member: HostEvidence, working: Sequence[HostEvidence]) -> Iterator[str]:
+    """Name the working members that have not yet started with the files after whose change this one fails."""
+    if not fails_to_start(member.observed):
+        return
+    shared = (
+        (tuple(path for path in other.changed if path in member.changed), other.node) for other in working
+    )
+    for paths, nodes in grouped(shared).items():
+        if paths:
+            yield f"{', '.join(paths)} on {join_words(nodes)}: do not restart etcd there before that is mended"
 
 
 def odd_options(member: HostEvidence, working: Sequence[HostEvidence]) -> list[str]:

@@ -27,6 +27,7 @@ _OPTION = re.compile(r"(/[^:]+):([0-9]{1,9}):([A-Za-z]+)=(.*)")  # FILE:LINE:NAM
 _PATH = re.compile(r"""(?<![\w/.:])/[\w.@+-]+(?:/[\w.@+-]+)*""", re.ASCII)  # an absolute path, but no URL's
 # VERDICT|OWNER:GROUP|MODE|READ-ONLY MOUNT|ENTRY|PATH; see `NamedPath`.
 _PATH_STATE = re.compile(r"(open|closed)\|([\w.:@-]+)\|([0-7]{1,4})\|([^|]*)\|([^|]+)\|([^|]+)")
+_WAIT = re.compile(r"[0-9]+ [0-9]+ (?P<function>[\w.]{1,80}) ?(?P<file>.*)", re.ASCII)
 _READY = "ready to serve client requests"
 _NO_CAUSE = re.compile(r"/run/systemd/(?:unit-root|mount-rootfs)|(?<!EXEC) spawning \S+")
 """Paths in systemd's messages that are no cause: its sandbox's root, and the program that it names at any failed step."""
@@ -47,7 +48,7 @@ class NamedPath:
 
 @dataclass(frozen=True)
 class HostEvidence:
-    """What was read from one member's host. For a working member, that is only its settings and unit options."""
+    """What was read from one member's host. For a working member, that is only its settings, unit options and changes."""
 
     observed: HostState
     setup: MemberSetup | None
@@ -59,9 +60,11 @@ class HostEvidence:
     """What systemd has said of the unit's present files, and of the step at which the last start has failed."""
     paths: tuple[NamedPath, ...] = ()
     changed: tuple[str, ...] = ()
-    """Its files that have changed since the last start in which it served."""
+    """Its files that have changed since the last start in which it served. For a working member, that is the present one."""
     edited: tuple[str, ...] = ()
     """Its files that have changed since its last failure was logged."""
+    waits: tuple[tuple[str, str], ...] = ()
+    """For each thread that hangs in the kernel: the kernel's function, and the file that it works on, if any."""
     is_database_open: bool = False
     has_nospace: bool = False
     """Whether that alarm is stored in its database."""
@@ -74,8 +77,11 @@ class HostEvidence:
 
 
 def read_working(host: Host, observed: HostState, setup: MemberSetup | None) -> HostEvidence:
-    # Without a data directory and paths, the script prints only the unit's options and flags.
-    return parse(HostEvidence(observed, setup), _ask(host, observed, data="", paths=()).text)
+    answer = _ask(host, observed, data="", paths=(), files=_loaded_files(setup))
+    started = 0.0 if observed.unit.age is None else observed.clock - observed.unit.age
+    return parse(
+        HostEvidence(observed, setup), answer.text, ready=started and started + 1
+    )  # the clocks are coarse
 
 
 def read_failing(host: Host, observed: HostState, setup: MemberSetup | None) -> HostEvidence:
@@ -94,7 +100,7 @@ def read_failing(host: Host, observed: HostState, setup: MemberSetup | None) -> 
 def _ask(
     host: Host, observed: HostState, data: str, paths: Sequence[str], files: Sequence[str] = ()
 ) -> Result:
-    words = (runner_on(observed).service, _SHOWN, data, "\n".join(paths), *files)
+    words = (runner_on(observed).service, _SHOWN, data, "\n".join(paths), str(observed.unit.pid), *files)
     command = Command(scripts.load("status/evidence"), words, "read etcd's unit", writes=False, timeout=10)
     return host.run(command)
 
@@ -124,6 +130,7 @@ def parse(member: HostEvidence, output: str, ready: float = 0.0) -> HostEvidence
         paths=tuple(_paths(sections.get("paths", ()))),
         changed=tuple(path for path, at in change_times.items() if 0 < ready < at),
         edited=tuple(path for path, at in change_times.items() if 0 < failed < at),
+        waits=tuple(dict.fromkeys(_waits(sections.get("waits", ())))),
         is_database_open=bool(sections.get("holders")),
         has_nospace=has_nospace(untrusted.from_base64("".join(sections.get("bucket", ()))) or b""),
     )
@@ -143,6 +150,11 @@ def _paths(lines: Sequence[str]) -> Iterator[NamedPath]:
     for match in filter(None, map(_PATH_STATE.fullmatch, lines)):
         verdict, owner, mode, mount, entry, path = map(_text, match.groups())
         yield NamedPath(path, entry, owner, mode, is_closed=verdict == "closed", read_only_mount=mount)
+
+
+def _waits(lines: Sequence[str]) -> Iterator[tuple[str, str]]:
+    for match in filter(None, map(_WAIT.fullmatch, lines)):
+        yield match["function"], _text(match["file"])
 
 
 def _change_times(lines: Sequence[str]) -> Iterator[tuple[str, float]]:

@@ -20,10 +20,12 @@ SHOWN = (
 _NOT_COMPARED = ("Description", "Documentation", "ExecStart", "WantedBy", "Alias")
 """Options that are not compared between units. For `ExecStart`, etcd's settings are compared instead."""
 _LIST_OPTION = re.compile("^(Exec|Environment|Condition|Assert|SystemCall|IPAddress)|(Paths|Groups)$")
+_NO_PROCESS = "Resource temporarily unavailable"
 _OPTIONS_BY_MESSAGE = {
     "/CHDIR": "WorkingDirectory",
     "/CHROOT": "Root*",
-    r"Main process exited, \S+ \S+/EXEC\b": "ExecStart *ExecPaths Root*",
+    _NO_PROCESS: "LimitNPROC TasksMax",
+    rf"^(?!.*{_NO_PROCESS}).*Main process exited, \S+ \S+/EXEC\b": "ExecStart *ExecPaths Root*",
     "/USER": "User DynamicUser",
     "/GROUP": "*Group*",
     "/NAMESPACE": "*Paths TemporaryFileSystem Root*",

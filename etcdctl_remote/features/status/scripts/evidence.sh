@@ -1,7 +1,8 @@
 #!/bin/sh
 # Print what may explain why a member does not serve: its unit's state and options, and the state of some files.
 # Arguments: $1 its unit, or nothing; $2 a pattern of the options whose values may leave the host; $3 its data directory,
-# or nothing if only the options are wanted; $4 the paths that its log names, one a line; then the files that it loads.
+# or nothing for a member that works; $4 the paths that its log names, one a line; $5 its process id, or 0; then the
+# files that it loads.
 # Writes: nothing.
 
 . lib/as_user.sh
@@ -79,6 +80,28 @@ print_first_bucket() {
   (read_bytes "$database" $((page + 16 + $(number_at $((page + 20)) 4))) "$length") | head -c 4096 | base64 -w0
 }
 
+# Prints, for each thread that sleeps in the kernel, its id, how often it has slept, where, and the file that its system
+# call names. Go's idle threads wait for each other, for timers or for the network, and are left out.
+print_waits() {
+  for thread in "/proc/$pid"/task/*; do
+    place=$(cat "$thread/wchan")
+    case $place in
+      0 | '' | *futex* | *ep_poll* | *epoll* | *nanosleep*) continue ;;
+    esac
+    read -r _ first_argument _ <"$thread/syscall"
+    sleeps=$(sed -n 's/^voluntary_ctxt_switches:[[:space:]]*//p' "$thread/status")
+    echo "${thread##*/} $sleeps $place $(readlink "/proc/$pid/fd/$(printf %d "${first_argument:--1}")" | head -n 1)"
+  done
+}
+
+# A thread counts if it is still in the same sleep a moment later.
+print_lasting_waits() {
+  before=$(print_waits)
+  [ -n "$before" ] || return 0
+  sleep 0.2
+  print_waits | grep -Fx -- "$before"
+}
+
 describe_unit() {
   section unit
   systemctl show -p LoadState -p ActiveState -p SubState -p Result -p NeedDaemonReload -- "$service"
@@ -99,7 +122,8 @@ service=$1
 shown=$2
 data=$3
 named=$4
-shift 4
+pid=$5
+shift 5
 user=
 unit_files=
 variable_files=
@@ -116,12 +140,14 @@ if [ -n "$service" ]; then
   section flags
   printf '%s\n' "$own_flags"
 fi
-[ -n "$data" ] || exit 0
-# shellcheck disable=SC2086 # a list
-[ -z "$service" ] || describe_unit $unit_files
 section changed
 # shellcheck disable=SC2046,SC2086 # lists
 stat -L -c '%.3Z %n' -- $unit_files $variable_files $program $(printf '%s\n' "$own_flags" | sed -n 's/^--[a-z-]*-file=//p') "$@"
+[ -n "$data" ] || exit 0
+# shellcheck disable=SC2086 # a list
+[ -z "$service" ] || describe_unit $unit_files
+section waits
+[ "$pid" = 0 ] || print_lasting_waits
 section bucket
 (print_first_bucket)
 echo

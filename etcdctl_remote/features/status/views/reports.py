@@ -51,6 +51,7 @@ def status_table(status: Status, *, terminal: bool = False, commands: Commands |
     urls = [row.endpoint for row in status.members if row.endpoint and row.role != "learner"]
     endpoints = [Cell(f"endpoints: {','.join(urls)}")] if urls and terminal else []
     last_change = [Cell(f"last change: by {status.last_change.by}")] if status.last_change else []
+    from_logs = (Cell(f"warning: {each.node}: {each.text}", "yellow") for each in status.log_warnings)
     blocks = replace(blocks_of(status.findings), commands=commands or Commands())
     # Below the table, each only if there is any: the failed connections, the copies of the data, the findings.
     below: Renderable | None = blocks if blocks.blocks else None
@@ -60,7 +61,7 @@ def status_table(status: Status, *, terminal: bool = False, commands: Commands |
         HEADINGS,
         _without_unknown_columns([_status_row(status, row) for row in status.members]),
         before=(Cell(_state_line(status), STATE_COLOURS[status.state]), Cell(_headline(status), "bold")),
-        after=(*endpoints, *last_change, *_protection_lines(status), _tolerance(status)),
+        after=(*endpoints, *last_change, *_protection_lines(status), *from_logs, _tolerance(status)),
         followed_by=_links_table(status, below) if status.links else below,
         optional=(">INDEX", ">TERM", "MEMBER ID", ">IN USE", ">CERT DAYS", ">LAG"),
     )
@@ -234,6 +235,7 @@ def status_document(status: Status) -> dict[str, object]:
         "last_change": status.last_change and _last_change(status.last_change),
         **_protection_fields(status.protection),
         **copies,
+        **({"log_warnings": list(map(vars, status.log_warnings))} if status.log_warnings else {}),
         **({"connections": links} if links else {}),
     }
 

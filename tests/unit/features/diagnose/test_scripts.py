@@ -102,3 +102,11 @@ def test_log_is_measured_with_its_prepared_file_and_a_missing_one_is_not_empty(h
     os.utime(log / "0-0.wal", (0, time.time() - 5000))
     measured = wal_size.measure(paths.wal_dir, local)
     assert (measured.size, measured.age // 1000) == (300, 5)  # the oldest file is about 5000 s old
+
+
+@runs("status/diagnose/log")
+def test_lines_of_the_last_minute_that_may_be_unknown_warnings_are_counted(host):
+    now = time.time()
+    recent = [journal_line(now, "odd"), journal_line(now, "slow fdatasync")]
+    routine = f'{now:.6f} n1 etcd[7]: {{"level":"info","msg":"compacted"}}'
+    assert read_log(host, [*recent, routine, journal_line(now - 600, "odd")]).other_lines == 1

@@ -5,7 +5,8 @@
 #
 # A text may have two parts with & between them, and a line must then contain both. A text that begins with !
 # drops its lines, so that no later text finds them.
-# Of each text, three lines in a second and a thousand in all are kept. The last line says whether time ran out.
+# Of each text, three lines in a second and a thousand in all are kept. The last lines say how many other lines of the
+# last minute may be warnings, and whether time ran out.
 # shellcheck disable=SC2016 # awk's variables
 
 command -v awk >/dev/null || {
@@ -13,7 +14,7 @@ command -v awk >/dev/null || {
   exit 1
 }
 { timeout "$2" nice journalctl -q --no-pager --all -r -u "${4:-etcd.service}" -o short-unix --since="-$1s" || echo cut; } |
-  awk -v texts="$3" '
+  awk -v texts="$3" -v minute_ago=$(($(date +%s) - 60)) '
     BEGIN {
       count = split(texts, text, "|")
       for (i = 1; i <= count; i++) {
@@ -40,5 +41,9 @@ command -v awk >/dev/null || {
         if (in_all[i] == 1001 && !thinned) thinned = $1
         break
       }
+      if (i > count && $1 > minute_ago && !index($0, "\"level\":\"info\"")) others++
     }
-    END { if (cut || thinned) print "incomplete before", thinned ? thinned : oldest }' | gzip -1
+    END {
+      if (others) print "other lines", others
+      if (cut || thinned) print "incomplete before", thinned ? thinned : oldest
+    }' | gzip -1

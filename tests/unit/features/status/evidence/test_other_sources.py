@@ -82,7 +82,7 @@ def test_the_host_tells_whether_its_database_has_nospace(tmp_path, content, has_
     (tmp_path / "member/snap").mkdir(parents=True)
     (tmp_path / "member/snap/db").write_bytes(content)
     answer = LocalHost("n1").run(
-        Command(scripts.load("status/evidence"), ("", "", str(tmp_path), ""), "read")
+        Command(scripts.load("status/evidence"), ("", "", str(tmp_path), "", "0"), "read")
     )
     assert gather.parse(HostEvidence(HostState("n1"), setup=None), answer.text).has_nospace == has_nospace
 
