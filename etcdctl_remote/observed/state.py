@@ -127,6 +127,8 @@ class HostState:
     next_start: NextStart = field(default_factory=NextStart)
     overrides: tuple[Finding, ...] = ()
     """Settings with which its next start would change the member's identity, membership or data."""
+    forbidden_version: Finding | None = None
+    """Set if its program was replaced by a version with which it must not start."""
     failure: Failure | None = None
     """What the journal says about an unhealthy etcd. Only `examine` reads it."""
     own_members: tuple[Member, ...] = ()

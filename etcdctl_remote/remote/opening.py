@@ -14,6 +14,7 @@ import threading
 import time
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 
 import paramiko
 from fabric import Config, Connection
@@ -181,11 +182,11 @@ def _open(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:
     """Try once to connect and log in."""
     server = login.server
     host = login.host
-
-    def connect() -> paramiko.Channel | socket.socket:
-        return via.dial(server.host, server.port, patience.connect) if via else dial(server, patience)
-
-    counting_socket = CountingSocket(connect_unless_lost(connect, server, host, patience))
+    if via:
+        through = partial(via.dial, server.host, server.port, patience.connect)
+        counting_socket = CountingSocket(connect_unless_lost(through, server, host, patience))
+    else:
+        counting_socket = CountingSocket(dial(server, host, patience))
     connection = Connection(
         server.host,
         user=server.user,

@@ -9,9 +9,10 @@ import sys
 import time
 from collections.abc import Callable
 from concurrent.futures import wait
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import Any
+from typing import Any, Protocol
 
 from ..errors import Unreachable
 from ..local.background import start_in_background
@@ -36,6 +37,10 @@ class Timeouts:
     ten seconds. This is half the time that frees our lock (`lock.SILENCE`)."""
     is_lost: Callable[[], bool] | None = None
     """Whether others have lost the host too, so that its silent port needs no more waiting. It must return at once."""
+
+
+class _Stream(Protocol):
+    def close(self) -> None: ...
 
 
 class Unanswered(Unreachable):
@@ -111,17 +116,29 @@ class SocketWithCleanup(socket.socket):
             ending()
 
 
-def dial(server: Server, patience: Timeouts) -> socket.socket:
+def dial(server: Server, host: str, patience: Timeouts) -> socket.socket:
     """A connected byte stream to the server: direct, or by ProxyCommand."""
     if server.proxy_command:
         return start_proxy_command(server)
+    # A slow lookup must not count as a silent port.
+    addresses = socket.getaddrinfo(server.host, server.port, type=socket.SOCK_STREAM)
     source = (server.bind_address, 0) if server.bind_address else None
-    connection = socket.create_connection((server.host, server.port), patience.connect, source)
+
+    def connect() -> socket.socket:
+        *first, last = (str(address) for *_, (address, *_) in addresses)
+        for address in first:
+            with suppress(OSError):
+                return socket.create_connection((address, server.port), patience.connect, source)
+        return socket.create_connection((last, server.port), patience.connect, source)
+
+    connection = connect_unless_lost(connect, server, host, patience)
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     return connection
 
 
-def connect_unless_lost(connect: Callable[[], Any], server: Server, host: str, patience: Timeouts) -> Any:
+def connect_unless_lost[S: _Stream](
+    connect: Callable[[], S], server: Server, host: str, patience: Timeouts
+) -> S:
     """Return the stream that `connect` opens, or raise HostLost before its timeout."""
     if patience.is_lost is None:
         return connect()

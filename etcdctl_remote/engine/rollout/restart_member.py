@@ -124,7 +124,8 @@ def refuse_obstacles(
     if reasons:
         hint = ". ".join(filter(None, ("follow the advice for each host above", anyway)))
         # `overrides` are settings outside our unit with which a start is forbidden, although it may work.
-        verb = "must" if any(state.hosts[name].overrides for name in reasons) else "would"
+        hosts = (state.hosts[name] for name in reasons)
+        verb = "must" if any(host.overrides or host.forbidden_version for host in hosts) else "would"
         message = Coded("needs-repair", f"{', '.join(reasons)} {verb} not start again after a stop")
         raise Refused.unchanged(message, hint, reasons)
 

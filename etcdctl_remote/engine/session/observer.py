@@ -52,7 +52,7 @@ from ...values.fix import by_hand
 from .contact import Contact
 from .local_certificates import LocalCertificates
 from .ownership import with_lost_markers
-lazy from ...observed.diagnosis.next_version import with_forbidden_version
+lazy from ...observed.diagnosis.next_version import with_forbidden_versions
 lazy from ...observed.member.unreached import ask_from, linked_elsewhere
 
 
@@ -111,8 +111,6 @@ class Observer:
         def observe_host(host: Host) -> HostState:
             question = Question(self.cluster.node(host.name), tuple(paths_by_node.get(host.name, ())))
             host_state = self._look(question, host)
-            if host_state.next_start.version:
-                host_state = with_forbidden_version(host_state)
             self.contact.last_seen[host.name] = host_state
             return host_state
 
@@ -147,7 +145,9 @@ class Observer:
             if isinstance(problem, with_hints)
         }
         busy = frozenset(name for name, problem in silent.items() if problem.code == Refused.code)
-        return ClusterState(hosts, reasons, began, fixes, not_ours, busy)
+        state = ClusterState(hosts, reasons, began, fixes, not_ours, busy)
+        has_other_program = any(host.next_start.version for host in hosts.values())
+        return with_forbidden_versions(self.cluster, state) if has_other_program else state
 
     @property
     def last_seen(self) -> ClusterState:

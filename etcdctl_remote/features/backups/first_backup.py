@@ -14,7 +14,7 @@ from ...engine.session.cache import work_folder
 from ...engine.session.checkout import unkept_locations
 from ...engine.session.consent import Consent
 from ...engine.session.session import Session
-from ...errors import Failed, Problem
+from ...errors import Failed, Problem, Refused
 from ...plan.step import Plan
 from ...values.dangers import Circumstance, Danger
 from .deployed_rules import exposures
@@ -110,7 +110,7 @@ def _save(session: Session, stores: Sequence[BackupStore], *, with_pki: bool) ->
     try:
         with work_folder() as folder:
             saved = backup(session, stores, folder, request)
-    except Failed as problem:
+    except (Failed, Refused) as problem:
         return [problem.what]
     if saved.manifest.failed or not saved.stored_in:
         return [problem.sentence for problem in saved.problems]

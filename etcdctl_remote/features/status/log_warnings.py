@@ -1,6 +1,6 @@
 """What the logs say of members that answer: kills for lack of memory, and warnings that come many times a minute."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
 from ...engine.session.session import Session
@@ -8,10 +8,8 @@ from ...observed.diagnosis import journal_lines
 from ...observed.diagnosis.examine import LINES
 from ...observed.diagnosis.log_reader import SHOWN, LogComplaint, frequent_complaints
 from ...observed.state import ClusterState, HostState
-from ...values.finding import Finding, Layer, consequences
-from ...values.fix import see
 from ...values.quantities import pluralize, seconds
-from .log_events import EventKind, Log, LogEvent, is_event
+from .log_events import EventKind, Log, is_event
 from .stop_signals import MINUTE
 
 MANY = 10
@@ -20,37 +18,24 @@ MANY = 10
 
 @dataclass(frozen=True)
 class LogWarning:
-    """A sign in a member's log that proves no fault."""
+    """A sign in a member's log that says nothing of its present state."""
 
     node: str
     text: str
 
 
-def memory_kills(state: ClusterState, logs: Mapping[str, Log]) -> Iterator[Finding]:
-    for name, log in logs.items():
-        if kills := log.of(EventKind.OUT_OF_MEMORY):
-            yield Finding(
-                "memory-limit",
-                f"the kernel killed etcd for lack of memory {_how_often(state.hosts[name], kills)}",
-                see("diagnose").which("looks for the limit, and for clients with large reads"),
-                layer=Layer.WARNING,
-                yields_to=consequences([name], "needs-repair"),
-            ).on(name)
-
-
-def unexplained_kills(state: ClusterState, logs: Mapping[str, Log]) -> Iterator[LogWarning]:
-    """Name the kills after which systemd has restarted etcd. With cgroups of version 1, it does not learn their cause."""
+def kills(state: ClusterState, logs: Mapping[str, Log]) -> Iterator[LogWarning]:
+    """Name the kills for lack of memory. With cgroups of version 1, systemd sees only the signal, and restarts etcd."""
     for name, log in logs.items():
         host = state.hosts[name]
-        kills = [event for event in log.of(EventKind.EXITED) if "status=9/KILL" in event.text]
-        if kills and host.unit.crashes and not log.of(EventKind.OUT_OF_MEMORY):
+        for_memory = log.of(EventKind.OUT_OF_MEMORY)
+        by_signal = [event for event in log.of(EventKind.EXITED) if "status=9/KILL" in event.text]
+        if events := for_memory or (by_signal if host.unit.crashes else []):
+            when = f"{pluralize(len(events), 'time')}, last {seconds(max(host.clock - events[-1].at, 0))} ago"
+            why = "for lack of memory" if for_memory else "perhaps for lack of memory"
             yield LogWarning(
-                name, f"etcd was killed {_how_often(host, kills)}, perhaps for lack of memory: see `diagnose`"
+                name, f"etcd was killed {when}, {why}: `diagnose` looks for limits and large reads"
             )
-
-
-def _how_often(host: HostState, events: Sequence[LogEvent]) -> str:
-    return f"{pluralize(len(events), 'time')}, last {seconds(max(host.clock - events[-1].at, 0))} ago"
 
 
 def frequent_warnings(session: Session, state: ClusterState, logs: Mapping[str, Log]) -> list[LogWarning]:

@@ -36,7 +36,7 @@ from .connection_faults import connection_faults
 from .during_restore import advise_during_restore, unless_restoring
 from .inventory_gap import find_gap
 from .log_events import SLOW, Log
-from .log_warnings import frequent_warnings, memory_kills, unexplained_kills
+from .log_warnings import frequent_warnings, kills
 from .own_installation import installation_findings
 from .protection import Protection, judge_protection
 from .rejections import rejected_clients
@@ -121,7 +121,7 @@ def status(session: Session) -> Status:
         revision_fell=bool(facts.fall),
         protection=_protection(session.cluster, read),
         gap=gap,
-        log_warnings=(*unexplained_kills(state, read.logs.result()), *warnings.result()),
+        log_warnings=(*kills(state, read.logs.result()), *warnings.result()),
         changed_by=changing_task(session.records, datetime.now(UTC)),
     )
 
@@ -231,7 +231,6 @@ def _about_members(session: Session, facts: _Facts, on_members: Sequence[Finding
     if state.has_quorum and facts.read.auth_is_on.result() is None:
         yield from in_layer(Layer.WARNING, not_checked(session, restoring=restoring))
     yield from rejected_clients(session, state, facts.read.logs.result())
-    yield from memory_kills(state, facts.read.logs.result())
 
 
 def _about_data(cluster: ClusterSpec, facts: _Facts) -> Iterator[Finding]:

@@ -117,6 +117,8 @@ def describe_loss(cluster: ClusterSpec, state: ClusterState, row: StatusRow) -> 
 
 def never_joined(cluster: ClusterSpec, state: ClusterState, name: str) -> bool:
     """Whether a member list without a quorum shows that a node has never run a member: each started one is another's."""
+    if state.unreachable or state.hosts[name].db_file_bytes > EMPTY_DATABASE:
+        return False
     started = [member for member in state.last_members if member.started]
     if state.has_quorum or not started:
         return never_served(cluster, state)
@@ -129,10 +131,11 @@ def never_joined(cluster: ClusterSpec, state: ClusterState, name: str) -> bool:
 
 
 def never_served(cluster: ClusterSpec, state: ClusterState) -> bool:
-    """Whether members wait for their first quorum. After a restore by hand they do too, but their databases have keys."""
+    """Whether members wait for their first quorum. After a restore by hand they do too, but mostly with more keys."""
     none_started = bool(state.last_members) and not any(member.started for member in state.last_members)
     all_empty = all(host.db_file_bytes <= EMPTY_DATABASE for host in state.hosts.values())
-    return none_started and all_empty and cluster.cluster_id is None and not is_managed(cluster)
+    is_unproven = cluster.cluster_id is None and not (is_managed(cluster) or state.unreachable)
+    return none_started and all_empty and is_unproven
 
 
 def task_to_join(host: HostState | None) -> str:
@@ -333,8 +336,10 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
     ]
     if able >= needed and len(waiting) >= max(voters, able):  # every member runs already
         return see("status").which("tests why they have no quorum although all of them run")
-    if able >= needed or is_new or never_served(cluster, state):
+    if able >= needed or is_new:
         return task
+    if never_served(cluster, state):
+        return when("if the cluster is new, and was not restored by hand", task)
     if state.unreachable:
         if able + len(state.unreachable) < needed:  # even with those hosts, a start would give no quorum
             task = state.rebuild_advice or run("recover")

@@ -283,11 +283,20 @@ def _why_down(cluster: ClusterSpec, state: ClusterState, row: StatusRow, host: H
         return other_data.of(name)
     if _must_join_again(cluster, row, host) and not obstacles(host):  # `_membership` reports it
         return None
+    if _is_outside_without_quorum(cluster, state, host):
+        problem = f"{name} has no data, and has never run a member, as far as the last member list shows"
+        return Finding("not-a-member", problem, details=("Leave it stopped until the others have a quorum",))
     if allows(cluster, "readdress") and (lost := describe_lost_address(cluster.node(name), host)):
         return lost
     if cause := describe_cause(cluster, state, name):
         return cause.of(name)
     return _without_cause(cluster, state, row, host)
+
+
+def _is_outside_without_quorum(cluster: ClusterSpec, state: ClusterState, host: HostState) -> bool:
+    has_run = any(member.started for member in state.last_members)
+    is_blank = host.data.blank and not is_managed(cluster)
+    return has_run and is_blank and data_loss.never_joined(cluster, state, host.node)
 
 
 def _without_cause(
@@ -316,7 +325,7 @@ def _risks(cluster: ClusterSpec, state: ClusterState, all_rows: Sequence[StatusR
     for row in all_rows:
         if (host := state.hosts.get(row.node or "")) and host.installed:
             yield from ((row, warning) for warning in few_inodes(host))
-            if host.disk and host.disk.log_files and (filling := describe_filling(host, host.disk)):
+            if (disk := host.disk) and disk.is_mostly_used and (filling := describe_filling(host, disk)):
                 yield row, filling
             if host.health.ok:
                 yield from (

@@ -15,8 +15,8 @@ _ENLARGE = "enlarge that file system"
 
 
 def describe_filling(host: HostState, disk: Disk) -> Finding | None:
-    """Warn of a disk that is three quarters full, and has less room left than etcd's files take."""
-    if full(host) or disk.free > disk.size / 4 or disk.free >= sum(_etcds_share(host, disk)):
+    """Warn if a disk that is mostly used has less room left than etcd's files take."""
+    if full(host) or disk.free >= sum(_etcds_share(host, disk)):
         return None
     problem = (
         f"the disk {disk.mount} on {host.node} is nearly full ({size(disk.free)} of {size(disk.size)} free), "
@@ -48,15 +48,17 @@ def advise_room(host: HostState, disk: Disk, then: Fix | None = None) -> Fix:
         return settings.or_else(_ENLARGE)
     if host.endpoint and not full(host) and 2 * host.endpoint.db_size > disk.size - disk.free:
         return by_hand(_ENLARGE).or_else(run("usage").which("shows what fills the database"))
-    search = f"sudo du -axh -d 2 --exclude=member {shlex.quote(disk.mount)} | sort -h | tail"
+    own = (f"{host.installed.data}/member", host.installed.wal) if host.installed else ()
+    du = ("sudo", "du", "-axh", "-d", "2", disk.mount, *(f"--exclude={path}" for path in own if path))
+    search = f"{shlex.join(du)} | sort -h | tail"
     look = when("to find what else fills the disk", on_host(host.node, search, "see"))
     return steps(followed(by_hand("free some space")), look)
 
 
 def _etcds_share(host: HostState, disk: Disk) -> tuple[int, int]:
     """Return the bytes of the log and of the database on this disk; 0 for what is unknown or elsewhere."""
-    has_own_disk = host.installed and host.installed.wal
-    database = host.endpoint.db_size if host.endpoint and not has_own_disk else 0
+    is_only_for_log = disk.log_files and host.installed and host.installed.wal
+    database = host.endpoint.db_size if host.endpoint and not is_only_for_log else 0
     return WalSize.of(disk.log_files, host.clock).size, database
 
 

@@ -63,7 +63,7 @@ def describe_cause(cluster: ClusterSpec, state: ClusterState, name: str) -> Find
     condition = f"is down{' and cannot start' if obstacles(host) else ''}: "
     if host.unit.frozen:
         condition = "does not respond: "
-    elif cause in host.overrides:
+    elif cause in (*host.overrides, host.forbidden_version):
         condition = "is running but must not be restarted: " if host.unit.running else "must not be started: "
     elif host.health.unheard or (host.unit.running and host.unit.active == "active"):
         condition = "is running, but "

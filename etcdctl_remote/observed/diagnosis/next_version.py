@@ -1,14 +1,16 @@
 """A member whose program was replaced, so that its next start changes its version. Pure."""
 
+from collections.abc import Collection
 from dataclasses import dataclass, replace
 
 from ...desired.etcd import versions
-from ...desired.inventory.model import Version
+from ...desired.inventory.abilities import is_managed
+from ...desired.inventory.model import ClusterSpec, Version
 from ...values.finding import Finding, Trait
-from ...values.fix import by_hand, run, steps, when
-from ..state import HostState
-from .mixed_versions import line_of
-from .remedies import OURS, wording_on
+from ...values.fix import Fix, by_hand, run, steps, when
+from ..state import ClusterState, HostState
+from .mixed_versions import advise_one_version, downgrade_target, line_of
+from .remedies import wording_on
 from .start_obstacles import needs_repair
 
 _PUT_BACK = "put the former program back"
@@ -35,34 +37,39 @@ def next_change(host: HostState) -> VersionChange | None:
     return change if change.running != change.coming else None
 
 
-def with_forbidden_version(host: HostState) -> HostState:
-    """Forbid the next start if it changes the version of our own etcd, or in a way that etcd does not allow."""
-    change = next_change(host)
-    if change is None:
-        return host
-    if wording_on(host) is OURS:
-        fix = steps(
-            run("deploy").remark("to put its program back"), "only `upgrade` and `downgrade` change it safely"
-        )
-        obstacle = needs_repair(str(change), fix, by_deploy=True)
-    elif why := _why_not(change, downgrade=host.endpoint.downgrade if host.endpoint else ""):
-        obstacle = replace(needs_repair(str(change), by_hand(_PUT_BACK)), details=(why,))
-    else:
-        return host
-    return replace(host, overrides=(*host.overrides, obstacle))
+def with_forbidden_versions(cluster: ClusterSpec, state: ClusterState) -> ClusterState:
+    """Forbid each start that changes the version of our own etcd, or changes it in a way that etcd does not allow."""
+    changes = {name: change for name, host in state.hosts.items() if (change := next_change(host))}
+    running = {Version.parse_leading(each.version) for each in state.endpoints.values() if each.version}
+    hosts = dict(state.hosts)
+    for name, change in changes.items():
+        if is_managed(cluster):
+            obstacle = needs_repair(str(change), _advise_ours(running, cluster.version), by_deploy=True)
+        elif why := _why_not(change, min(running), downgrade_target(state)):
+            obstacle = replace(needs_repair(str(change), by_hand(_PUT_BACK)), details=(why,))
+        else:
+            continue
+        hosts[name] = replace(hosts[name], forbidden_version=obstacle)
+    return replace(state, hosts=hosts)
 
 
-def _why_not(change: VersionChange, downgrade: str) -> str:
-    """`downgrade` is the target of a downgrade in progress."""
-    line = change.running.minor_version
-    if change.is_patch or line_of(downgrade) == change.coming.minor_version:
+def _advise_ours(running: Collection[Version], desired: Version) -> Fix:
+    if len(running) > 1:
+        return advise_one_version(running, desired)
+    return run("deploy").remark("to put its program back")
+
+
+def _why_not(change: VersionChange, lowest: Version, downgrade: str) -> str:
+    """The cluster runs as its `lowest` member. `downgrade` is the target of a downgrade in progress."""
+    coming = change.coming
+    if change.is_patch or coming.minor_version in (lowest.minor_version, line_of(downgrade)):
         return ""
-    if change.coming < change.running:
+    if coming < lowest:
         return "An older minor version cannot read its data"
-    if change.coming.minor > change.running.minor + 1:
-        return "etcd upgrades one minor version at a time"
-    if versions.is_below_floor(change.running):
-        floor, why = versions.FLOORS[line]
+    if coming.minor > lowest.minor + 1:
+        return f"etcd upgrades one minor version at a time, and a member runs {lowest}"
+    if versions.is_below_floor(lowest):
+        floor, why = versions.FLOORS[lowest.minor_version]
         return f"Every member must run {floor} or newer first: {why}"
     return ""
 
@@ -70,7 +77,7 @@ def _why_not(change: VersionChange, downgrade: str) -> str:
 def describe_next_change(host: HostState) -> Finding | None:
     """Name a change that a restart may make."""
     change = next_change(host)
-    if change is None or host.overrides:
+    if change is None or host.forbidden_version:
         return None
     fix = steps(when("if that is meant", wording_on(host).restart()), when("otherwise", _PUT_BACK))
     traits = Trait.CAN_WAIT if change.is_patch else Trait.NONE

@@ -40,7 +40,7 @@ def needs_repair(problem: str, fix: Fix, basis: Basis = Basis.CERTAIN, *, by_dep
 
 def obstacles(host: HostState) -> tuple[Finding, ...]:
     """List what would keep etcd from starting, a cause before its effects: on a read-only disk, no file is writable."""
-    in_the_way = [*_flags(host), *host.overrides]
+    in_the_way = [*_flags(host), *host.overrides, *filter(None, [host.forbidden_version])]
     for check in _CHECKS:
         in_the_way += check(host)
     if damage := damaged_database(host):

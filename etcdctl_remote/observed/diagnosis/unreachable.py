@@ -33,7 +33,10 @@ def describe_unreachable(
         )
     host_answers = fix and is_managed(cluster)  # there, only a host that answers gets a hint
     if may_be_given_up and not host_answers:
-        fix = steps(fix, when("if it never comes back", _advise_giving_up(cluster, name)))
+        condition = (
+            "if it never comes back" if name in state.from_afar else "if etcd is down there too, for good"
+        )
+        fix = steps(fix, when(condition, _advise_giving_up(cluster, name)))
     return Finding("unreachable", problem, fix)
 
 

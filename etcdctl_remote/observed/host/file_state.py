@@ -64,6 +64,10 @@ class Disk:
     log_files: tuple[str, ...] = ()
     """The lines of `lib/log_files.sh`, if this disk has the log and is three quarters full."""
 
+    @property
+    def is_mostly_used(self) -> bool:
+        return 4 * self.free <= self.size
+
 
 @dataclass(frozen=True)
 class Mount:

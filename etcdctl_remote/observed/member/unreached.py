@@ -5,6 +5,7 @@ The gate uses none of this: it counts only the members that it asks on their own
 
 import re
 from collections.abc import Collection, Iterable
+from contextlib import suppress
 from ssl import SSLContext
 
 from ...remote.host import Host
@@ -30,7 +31,9 @@ def ask_from(host: Host, context: SSLContext | None, member: Member, linked: Col
 
     def get(url: Url, path: str) -> str:
         request = PortRequest(context if url.has_tls else None, path, LINK_SECONDS)
-        return try_port(host, Destination(url.host, url.port, LINK_SECONDS), request).body
+        with suppress(ValueError):  # a name that TLS cannot encode
+            return try_port(host, Destination(url.host, url.port, LINK_SECONDS), request).body
+        return ""
 
     for url in urls_in(*member.client_urls):
         # The URL may be a load balancer's, or another etcd may have the address by now.

@@ -4,6 +4,7 @@
 . lib/log_files.sh
 . lib/unmounted.sh
 
+# $1 the directory of the log's files, unless it is our own.
 # One `df` gives both sections, each with the columns of `df -P`. The log is listed if a disk is three quarters full.
 disks() {
   space=''
@@ -12,7 +13,7 @@ disks() {
     space="$space$source $size $used $free $full $mount$nl"
     inodes="$inodes$source $total $taken $left $share $mount$nl"
   done <<EOF
-$(df -k --output=source,size,used,avail,pcent,itotal,iused,iavail,ipcent,target -- "$data" ${wal:+"$wal"} 2>/dev/null)
+$(df -k --output=source,size,used,avail,pcent,itotal,iused,iavail,ipcent,target -- "$data" ${wal:+"$wal"} ${1:+"$1"} 2>/dev/null)
 EOF
   section disk
   printf %s "$space"
@@ -21,7 +22,7 @@ EOF
   case $space in
     *' 7'[5-9]'% /'* | *' '[89][0-9]'% /'* | *' 100% /'*)
       section 'log files'
-      print_log_files "${wal:-$data/member}/wal"
+      print_log_files "${1:-${wal:-$data/member}/wal}"
       ;;
   esac
 }

@@ -7,7 +7,7 @@ version_of() {
     /*/etcd) ;;
     *) return ;;
   esac
-  [ "$(head -c 4 -- "$1" 2>/dev/null)" = "$(printf '\177ELF')" ] || return
+  [ -f "$1" ] && [ "$(head -c 4 -- "$1" 2>/dev/null)" = "$(printf '\177ELF')" ] || return
   setpriv --reuid=65534 --regid=65534 --clear-groups --no-new-privs timeout 2 /proc/self/fd/8 --version \
     8<"$1" 2>/dev/null </dev/null | sed -n 's/^etcd Version: /version=/p'
 }

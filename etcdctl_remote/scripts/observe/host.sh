@@ -89,7 +89,7 @@ describe_host() {
     number=0
     each_line "$places" place_holds
   )
-  disks
+  disks ''
   section unmounted
   [ ! -L "$config/$marker" ] || unmounted
   describe_loading

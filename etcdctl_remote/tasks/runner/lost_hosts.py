@@ -13,8 +13,13 @@ from ...observed.member.unreached import linked_elsewhere
 from ...remote.fleet import Fleet
 
 
-def misses_all_others(cluster: ClusterSpec, connected: Fleet) -> bool:
-    """Whether the members on these hosts have a link to no other member. False if none of them can be asked."""
+def misses_all_others(cluster: ClusterSpec, needed: str, connected: Fleet) -> bool:
+    """Whether the members on these hosts have a link to no other member. False if none of them can be asked.
+
+    While a node that is `needed` is not among them, no host is given up.
+    """
+    if needed and needed not in connected.hosts:
+        return False
     try:
         session = _with_members(Session(cluster, connected, journal=None, ui=UserInterface()))
     except Problem:

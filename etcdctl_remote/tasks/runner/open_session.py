@@ -40,7 +40,7 @@ def _plan_silently() -> Callable[[Session], Plan | None]:
 
 
 @Deferred
-def _misses_all_others() -> Callable[[ClusterSpec, Fleet], bool]:
+def _misses_all_others() -> Callable[[ClusterSpec, str, Fleet], bool]:
     from .lost_hosts import misses_all_others
 
     return misses_all_others
@@ -99,7 +99,7 @@ def open_session(
             password=ui.password,
             tell=ui.tell,
             meanwhile=partial(load, _prepare_session, *needs),
-            misses_all_others=partial(_misses_all_others, cluster) if may_leave_out else None,
+            misses_all_others=partial(_misses_all_others, cluster, only_node) if may_leave_out else None,
         )
         stack.enter_context(closing(fleet))
         from ...engine.session.local_certificates import StoreAccess

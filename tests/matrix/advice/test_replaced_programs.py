@@ -54,3 +54,7 @@ def test_our_members_do_not_restart_until_they_have_their_programs_back(lab3):
         drive.ends(lab3, exit_codes.REFUSED, task, "--confirm", lab3.name, codes="needs-repair")
     assert follow_advice.follow(lab3) == ["deploy"]
     assert (versions(lab3), drive.pids(lab3)) == before
+
+    replace_programs(lab3, "3.7.5")
+    execute(lab3.node("n1"), "systemctl restart etcd")
+    assert follow_advice.follow(lab3) == ["upgrade --to 3.7.5"]

@@ -34,9 +34,10 @@ def test_a_kill_for_lack_of_memory_is_named_after_the_member_is_back(lab):
         read = "for _ in 1 2 3 4; do etcdctl.sh get --prefix big/ >/dev/null 2>&1 & done; wait"
         until(lambda: execute(node, read) or drive.pids(lab)["n3"] != killed)
     until(lambda: drive.document(lab, "status")["state"] == "healthy", pause=1)
-    status = drive.document(lab, "status")
-    of_kills = [warning["text"] for warning in status.get("log_warnings", ())]  # with cgroups of version 1
-    assert ["diagnose"] in map(follow_advice.commands_in, (*status["advice"], *of_kills)), status
+    warnings = drive.document(lab, "status")["log_warnings"]
+    assert ("n3", ["diagnose"]) in [
+        (each["node"], follow_advice.commands_in(each["text"])) for each in warnings
+    ]
 
 
 @pytest.mark.preinstalled

@@ -26,9 +26,7 @@ def test_full_disk_is_reported_and_start_works_once_there_is_room(lab_factory: L
 
     faults.fill(third, DATA)
     execute(first, GROW)
-    wait_until(
-        lambda: f"`sudo du -axh -d 2 --exclude=member {DATA} " in status_advice(lab)
-    )  # to find what fills the disk
+    wait_until(lambda: f"`sudo du -axh -d 2 {DATA} " in status_advice(lab))  # to find what fills the disk
 
     faults.free(third, DATA)
     drive.must(lab, "start", "-y")

@@ -44,7 +44,8 @@ def test_an_unreachable_host_is_not_called_down() -> None:
     )
     assert report.tolerates == 0
     assert report.advice == (
-        "the state of n3 is unknown: 10.0.0.13:22: timed out; if it never comes back, put a new host at its address, "
+        "the state of n3 is unknown: 10.0.0.13:22: timed out; if etcd is down there too, for good, put a new host at "
+        "its address, "
         "then run `replace-node --name n3`. For a host at a new address, add a node to the inventory, "
         "then run `replace-node --name n3 --with NEW`",
     )

@@ -23,7 +23,6 @@ from ....observed.connectivity.wire import LINK_SECONDS, active_peers
 from ....observed.data import quota
 from ....observed.diagnosis.examine import LINES, failure_in
 from ....observed.diagnosis.first_identity import started_alone
-from ....observed.diagnosis.next_version import with_forbidden_version
 from ....observed.diagnosis.split import without_split
 from ....observed.diagnosis.start_obstacles import STARTUP_SECONDS
 from ....observed.diagnosis.unit_process import stray_process, unheard_start
@@ -75,8 +74,7 @@ class AttachedObserver(Observer):
         with ExitStack() as stack:
             opened, failed = self.fleet.ask_all(partial(self._open, stack), "observe")
             began = clock()  # the age of the answers counts from here
-            answered, _ = self.fleet.ask(opened, partial(self._ask, dials), "observe")
-        hosts = {name: with_forbidden_version(host) for name, host in answered.items()}
+            hosts, _ = self.fleet.ask(opened, partial(self._ask, dials), "observe")
         self.contact.last_seen.update(hosts)
         problems = {**self.unreachable, **failed, **self._alone_without_v3_keys(hosts)}
         hosts = {name: host for name, host in hosts.items() if name not in problems}
@@ -126,7 +124,7 @@ class AttachedObserver(Observer):
         """Ask for a member's own list. The peer port answers before the member is ready."""
         host = self.fleet.hosts[observed.node]
         for url in urls_in(observed.installed.peer_url if observed.installed else ""):
-            with suppress(Problem, OSError):
+            with suppress(Problem, OSError, ValueError):
                 request = PortRequest(
                     self._peer_context(host.name) if url.has_tls else None, MEMBERS_PATH, LINK_SECONDS
                 )

@@ -82,7 +82,7 @@ if [ -n "$log_directory" ] && leads_away_from_log "$log_directory" && [ -z "$(un
 fi
 section data
 data_holds
-disks
+disks "$log_directory"
 section start
 print_if_database_deleted "$pid" 2>/dev/null
 if [ -n "$service" ] && [ -z "$wrapped" ]; then

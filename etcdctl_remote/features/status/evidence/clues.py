@@ -19,6 +19,8 @@ from .unit_options import UnitOption
 MAX_LINES = 3
 """The most lines of one kind. More would push the others off the screen."""
 _ONLY_AT_FIRST_START = ("initial-cluster", "initial-cluster-state", "initial-cluster-token")
+_RELOADED = ("cert-file", "key-file", "peer-cert-file", "peer-key-file")
+"""The files that a running etcd reads again for each connection."""
 _GUARD_OPTIONS = ("Environment", "EnvironmentFile", "ExecStartPre", "ExecStartPost")
 """The options with which our unit protects a member's data and its first start."""
 
@@ -64,9 +66,11 @@ def _same_changes(member: HostEvidence, working: Sequence[HostEvidence]) -> Iter
     """Name the working members that have not yet started with the files after whose change this one fails."""
     if not fails_to_start(member.observed):
         return
-    shared = (
-        (tuple(path for path in other.changed if path in member.changed), other.node) for other in working
-    )
+    reloaded = [
+        path for flag, path in (member.setup.flags if member.setup else {}).items() if flag in _RELOADED
+    ]
+    suspects = [path for path in member.changed if path not in reloaded]
+    shared = ((tuple(path for path in other.changed if path in suspects), other.node) for other in working)
     for paths, nodes in grouped(shared).items():
         if paths:
             yield f"{', '.join(paths)} on {join_words(nodes)}: do not restart etcd there before that is mended"

@@ -40,4 +40,4 @@ def test_a_long_log_gets_a_snapshot_for_each_file(writes_per_file, count):
 def test_the_fix_follows_what_fills_the_disk(disk_and_files, code, first_step):
     (finding,) = findings(**disk_and_files)
     assert (finding.code, str(finding.fix).startswith(first_step)) == (code, True)
-    assert ("du " in str(finding.fix)) == ("--exclude=member" in str(finding.fix))
+    assert ("du " in str(finding.fix)) == ("--exclude=/data/member " in str(finding.fix))
