@@ -175,7 +175,7 @@ def _with_access(host: Host, running: RunningEtcd) -> RunningEtcd:
     if line_of(running.next_version) not in ("", running.version.minor_version):
         reasons.append(
             f"it runs etcd {running.version}, but its program was replaced by {running.next_version}: "
-            "finish that upgrade first, as `restart` does after `attach`, or put the former programs back"
+            "finish that upgrade first, one member at a time, or put the former programs back"
         )
     elif "etcdctl" not in running.tools:
         reasons.append(

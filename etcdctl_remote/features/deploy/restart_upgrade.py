@@ -65,5 +65,5 @@ def _refuse_v2_keys(session: Session, state: ClusterState, changes: Mapping[str,
                 "v2-keys",
                 f"etcd 3.6 would not start on {', '.join(with_keys)}, whose data has keys of the v2 API",
             ),
-            "put the former program back. After `adopt`, `upgrade` saves and removes those keys",
+            "put the former program back. Once the cluster is adopted, our upgrade saves and removes those keys",
         )

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from ...desired.inventory.abilities import is_managed
 from ...desired.inventory.model import ClusterSpec
 from ...engine.connect.addresses import with_addresses
 from ...engine.session.session import Session
@@ -36,7 +37,7 @@ def misses_all_others(cluster: ClusterSpec, needed: str, connected: Fleet) -> bo
 
 def _with_members(session: Session) -> Session:
     """Find out where each member listens."""
-    if session.cluster.managed:
+    if is_managed(session.cluster):
         return with_addresses(session, read_policy("read the links"))
     from ...features.attach.installation.session import connect_members, find_members
 

@@ -41,7 +41,7 @@ command -v awk >/dev/null || {
         if (in_all[i] == 1001 && !thinned) thinned = $1
         break
       }
-      if (i > count && $1 > minute_ago && !index($0, "\"level\":\"info\"")) others++
+      if (count < i && minute_ago < $1 && !index($0, "\"level\":\"info\"")) others++
     }
     END {
       if (others) print "other lines", others
