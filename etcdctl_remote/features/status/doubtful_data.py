@@ -7,12 +7,13 @@ from ...desired.inventory.abilities import is_managed
 from ...engine.session.session import Session
 from ...observed.data.copies import CopyRanking
 from ...observed.diagnosis.best_copy import DataDoubt
+from ...observed.diagnosis.data_loss import never_served
 from ...observed.diagnosis.remedies import wording_of
 from ...observed.diagnosis.start_obstacles import fails_to_start
 from ...observed.state import ClusterState
 from ...plan.journal_entries import DataDecision
 from ...values.finding import Finding
-from ...values.fix import see, steps, when
+from ...values.fix import NO_FIX, see, steps, when
 from ..backups.copy_survey import rank_if_in_doubt
 from ..backups.newer_advice import DataChoice, describe_newer, given_up
 from ..backups.newer_data import detect_newer_members
@@ -31,6 +32,8 @@ def judge_data(session: Session, state: ClusterState, *, revision_fell: bool) ->
             replace(state, rebuild_advice=start), findings=[first_start.of(name) for name in unstarted]
         )
     state, ranking = rank_if_in_doubt(session, state)  # all copies of the data, the best first; or None
+    if never_served(session.cluster, state) and _never_had_keys(session, ranking):
+        return DataDoubt(replace(state, rebuild_advice=NO_FIX))
     choice = DataChoice(session, state, detect_newer_members(session, state))
     findings = [choice.finding()] if choice.ahead else []  # `ahead`: members with data that the others lack
     if not state.has_quorum:

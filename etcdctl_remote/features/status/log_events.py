@@ -171,9 +171,8 @@ def parse(text: str) -> Log:
 
 
 def is_event(text: str) -> bool:
-    """Whether a line of etcd has the text of an event, or of one that is left out as harmless."""
-    message = to_structured(LogEntry.read(text)).text
-    return any(kind.value in message for kind in EventKind if kind not in _OF_SYSTEMD)
+    """Whether a line of etcd is an event, or tells of a connection that has only opened and closed."""
+    return EventKind.REJECTED.value in text or _event_at(0, text, systemd=False) is not None
 
 
 def _event(line: str) -> LogEvent | None:

@@ -43,7 +43,7 @@ def frequent_warnings(session: Session, state: ClusterState, logs: Mapping[str, 
 
     def read(host: HostState) -> list[LogComplaint]:
         runner = session.observer.placement(host.node).runner
-        return select(runner.log(session.fleet.hosts[host.node], LINES, since=MINUTE), state, host.clock)
+        return select(runner.log(session.fleet.hosts[host.node], LINES, since=MINUTE), state, host)
 
     healthy = {name: host for name, host in state.hosts.items() if host.health.ok}
     noisy = {name: host for name, host in healthy.items() if logs.get(name, Log()).other_lines >= MANY}
@@ -55,14 +55,13 @@ def frequent_warnings(session: Session, state: ClusterState, logs: Mapping[str, 
     ]
 
 
-def select(journal: Iterable[str], state: ClusterState, now: float) -> list[LogComplaint]:
+def select(journal: Iterable[str], state: ClusterState, host: HostState) -> list[LogComplaint]:
     """Leave out the warnings that other rules judge, and those about a member that is away or has just returned."""
-    settled = {
-        host.member_id
-        for host in state.hosts.values()
-        if host.health.ok and (host.unit.age or MINUTE) >= MINUTE
-    }
-    away = [f"{member.id:x}" for member in state.members if member.id not in settled]
+    healthy = (other for other in state.hosts.values() if other.health.ok)
+    settled = {other.member_id for other in healthy if (other.unit.age or MINUTE) >= MINUTE}
+    away = [f"{member.id:x}" for member in state.members if member.id not in (*settled, host.member_id)]
     lines = (line for line in map(journal_lines.parse, journal) if line and not line.by_systemd)
     others = (line for line in lines if not (is_event(line.text) or any(id in line.text for id in away)))
-    return [complaint for complaint in frequent_complaints(others, now) if complaint.count >= MANY][:SHOWN]
+    return [complaint for complaint in frequent_complaints(others, host.clock) if complaint.count >= MANY][
+        :SHOWN
+    ]

@@ -133,6 +133,13 @@ def _not_among_founders(member: MemberFacts) -> Finding | None:
     advertised = set(setup.urls(Port.PEER.advertise))
     listed = founders.get(setup.flags.get("name", "default"), set())
     rejected = re.search("initial.cluster", _last_error(member))
+    if rejected and not member.has_data and ", " in setup.flags.get("initial-cluster", ""):
+        problem = (
+            "the list of members has spaces after its commas, and etcd takes them as a part of the names"
+        )
+        return _cause(
+            member, "initial-cluster", problem, f"remove the spaces from {setup.place('initial-cluster')}"
+        )
     is_listed_wrongly = founders and rejected and listed != advertised
     if member.has_data or not is_listed_wrongly:
         return None

@@ -339,7 +339,7 @@ def _advise_without_quorum(cluster: ClusterSpec, state: ClusterState, node: str)
     if able >= needed or is_new:
         return task
     if never_served(cluster, state):
-        return when("if the cluster is new, and was not restored by hand", task)
+        return when("if the cluster is new", task)
     if state.unreachable:
         if able + len(state.unreachable) < needed:  # even with those hosts, a start would give no quorum
             task = state.rebuild_advice or run("recover")

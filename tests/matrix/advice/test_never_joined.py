@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
-from tests.cluster import adopting, drive, installers
+from tests.cluster import adopting, attached, drive, installers
 from tests.cluster.installers import INSTALLERS, etcdctl, installed_cluster
 from tests.waiting import until
 
@@ -44,3 +44,6 @@ def test_a_new_cluster_with_spaces_in_its_initial_cluster(lab3, tmp_path):
         until(lambda: execute(lab3.nodes[0], "ls /var/lib/etcd/member/wal 2>/dev/null; :"))
         adopting.attach(lab3)
         assert_no_loss(lab3)
+        for node in lab3.nodes[1:]:
+            execute(node, "sed -i '/^ETCD_INITIAL_CLUSTER=/s/, /,/g' /etc/etcd.env")
+        attached.await_healthy(lab3)

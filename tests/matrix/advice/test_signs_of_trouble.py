@@ -5,6 +5,7 @@ import pytest
 from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import adopting, drive, follow_advice, saved_cluster, slowness
 from tests.cluster.installers import INSTALLERS, installed_cluster
+from tests.lab import faults
 from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
@@ -49,12 +50,13 @@ def test_a_frequent_warning_is_shown_and_changes_no_state(lab):
 
 
 @pytest.mark.preinstalled
-def test_a_member_that_hangs_shows_what_it_waits_for(lab):
+def test_a_member_that_waits_for_its_database_shows_who_has_it(lab):
     database = "/var/lib/etcd/member/snap/db"
     hold = 'systemctl stop etcd; systemd-run -q -u holder flock "$1" sleep 120; sleep 1; systemctl start --no-block etcd'
     execute(lab.node("n3"), hold, database)
+    holder = execute(lab.node("n3"), "systemctl show -P MainPID holder").strip()
     try:
-        until(lambda: any(database in text for text in evidence(lab, "waits for")), pause=1)
+        until(lambda: any(holder in text for text in evidence(lab, "waits for")), pause=1)
     finally:
         execute(lab.node("n3"), "systemctl stop holder")
 
@@ -80,3 +82,12 @@ def test_a_limit_on_processes_is_not_blamed_on_the_command(lab3, tmp_path):
         assert [("LimitNPROC" in fix, "ExecStart" in fix) for fix in finding["fixes"]] == [(True, False)], (
             finding
         )
+
+
+@pytest.mark.preinstalled
+def test_a_member_whose_log_is_not_read_shows_where_it_hangs(lab):
+    node = lab.node("n3")
+    warn = "for _ in $(seq 50); do etcdctl.sh --command-timeout=1s lease revoke 7 2>&1 | grep -c deadline && break; done; :"
+    with faults.frozen(node, "systemd-journald.service"):
+        until(lambda: "1" in execute(node, warn))
+        assert evidence(lab, "waits for")

@@ -1,7 +1,6 @@
 """Put the evidence on one member into lines: what systemd says, what etcd says, and what differs. Pure."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import starmap
 
 from ....desired.host import sandbox
 from ....desired.layout import Layout
@@ -42,9 +41,7 @@ def clues(member: HostEvidence, working: Sequence[HostEvidence]) -> tuple[Clue, 
     return (
         *_first_clues("systemd says", _systemd(member)),
         *_first_clues("etcd says", member.log.etcd),
-        *_first_clues(
-            "waits for", () if member.observed.unit.frozen else starmap(_describe_wait, member.waits)
-        ),
+        *_first_clues("waits for", _waits(member)),
         *_first_clues("path", dict.fromkeys(_describe_path(member, state) for state in member.paths)),
         *_first_clues("unit sets", (f"{option}   ({option.place})" for option in notable)),
         *_first_clues("differs", differing),
@@ -53,13 +50,13 @@ def clues(member: HostEvidence, working: Sequence[HostEvidence]) -> tuple[Clue, 
     )
 
 
-def _describe_wait(function: str, file: str) -> str:
-    subject = file or "the kernel"
-    if file.startswith(("socket:", "pipe:")):
-        subject = "the reader of a socket or pipe, such as journald for its log"
-    elif "lock" in function and "block" not in function and file.endswith("/db"):
-        subject = f"another process to unlock {file}"
-    return f"{subject}   (a thread hangs in {function})"
+def _waits(member: HostEvidence) -> Iterator[str]:
+    for locker in member.lockers:
+        yield f"process {locker}, which has locked its database"
+    for function, file in () if member.observed.unit.frozen else member.waits:
+        is_stream = file.startswith(("socket:", "pipe:"))
+        subject = "the reader of a socket or pipe, such as journald for its log" if is_stream else file
+        yield f"{subject or 'the kernel'}   (a thread hangs in {function})"
 
 
 def _same_changes(member: HostEvidence, working: Sequence[HostEvidence]) -> Iterator[str]:

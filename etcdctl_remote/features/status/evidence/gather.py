@@ -65,6 +65,8 @@ class HostEvidence:
     """Its files that have changed since its last failure was logged."""
     waits: tuple[tuple[str, str], ...] = ()
     """For each thread that hangs in the kernel: the kernel's function, and the file that it works on, if any."""
+    lockers: tuple[str, ...] = ()
+    """The IDs of other processes that have locked its database."""
     is_database_open: bool = False
     has_nospace: bool = False
     """Whether that alarm is stored in its database."""
@@ -131,6 +133,7 @@ def parse(member: HostEvidence, output: str, ready: float = 0.0) -> HostEvidence
         changed=tuple(path for path, at in change_times.items() if 0 < ready < at),
         edited=tuple(path for path, at in change_times.items() if 0 < failed < at),
         waits=tuple(dict.fromkeys(_waits(sections.get("waits", ())))),
+        lockers=tuple(filter(str.isdecimal, dict.fromkeys(sections.get("lockers", ())))),
         is_database_open=bool(sections.get("holders")),
         has_nospace=has_nospace(untrusted.from_base64("".join(sections.get("bucket", ()))) or b""),
     )

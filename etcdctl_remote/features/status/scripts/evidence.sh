@@ -102,6 +102,13 @@ print_lasting_waits() {
   print_waits | grep -Fx -- "$before"
 }
 
+# etcd tries its database's lock again and again, so no thread sleeps on it.
+print_other_lockers() {
+  while read -r _ kind _ _ locker _; do
+    [ "$kind" != FLOCK ] || [ "$locker" = "$pid" ] || print_if_holder "$locker"
+  done </proc/locks
+}
+
 describe_unit() {
   section unit
   systemctl show -p LoadState -p ActiveState -p SubState -p Result -p NeedDaemonReload -- "$service"
@@ -148,6 +155,8 @@ stat -L -c '%.3Z %n' -- $unit_files $variable_files $program $(printf '%s\n' "$o
 [ -z "$service" ] || describe_unit $unit_files
 section waits
 [ "$pid" = 0 ] || print_lasting_waits
+section lockers
+[ "$pid" = 0 ] || print_other_lockers
 section bucket
 (print_first_bucket)
 echo

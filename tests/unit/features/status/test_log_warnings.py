@@ -1,6 +1,7 @@
 """The warnings that `status` shows of members that answer."""
 
 import json
+from dataclasses import replace
 
 import pytest
 
@@ -23,5 +24,6 @@ NOW = 1000
 )
 def test_only_a_frequent_warning_that_nothing_else_explains_is_shown(times, fields, is_shown):
     entry = {"MESSAGE": json.dumps({"level": "warn", **fields}), "__REALTIME_TIMESTAMP": str(NOW * 10**6)}
-    shown = select([json.dumps(entry)] * times, ClusterState(hosts_without("n3")), NOW)
+    state = ClusterState(hosts_without("n3"))
+    shown = select([json.dumps(entry)] * times, state, replace(state.hosts["n1"], clock=NOW))
     assert [complaint.count for complaint in shown] == [times] * is_shown
