@@ -1,5 +1,7 @@
 """A playbook has replaced etcd's programs under the running members."""
 
+from dataclasses import replace
+
 import pytest
 
 from etcdctl_remote.features.lab.hosts import execute
@@ -22,7 +24,7 @@ def versions(lab):
 
 
 def test_the_restart_of_attached_members_is_an_upgrade(lab3, tmp_path):
-    installer = INSTALLERS["ansible-role"]
+    installer = replace(INSTALLERS["kubespray"], version="3.4.23")
     with installed_cluster(lab3, installer, tmp_path):
         replace_programs(lab3, "3.5.37")
         execute(lab3.node("n1"), "systemctl restart etcd")
