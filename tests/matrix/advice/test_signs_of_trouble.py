@@ -5,7 +5,6 @@ import pytest
 from etcdctl_remote.features.lab.hosts import execute
 from tests.cluster import adopting, drive, follow_advice, saved_cluster, slowness
 from tests.cluster.installers import INSTALLERS, installed_cluster
-from tests.lab import faults
 from tests.waiting import until
 
 pytestmark = pytest.mark.cluster
@@ -82,12 +81,3 @@ def test_a_limit_on_processes_is_not_blamed_on_the_command(lab3, tmp_path):
         assert [("LimitNPROC" in fix, "ExecStart" in fix) for fix in finding["fixes"]] == [(True, False)], (
             finding
         )
-
-
-@pytest.mark.preinstalled
-def test_a_member_whose_log_is_not_read_shows_where_it_hangs(lab):
-    node = lab.node("n3")
-    warn = "for _ in $(seq 50); do etcdctl.sh --command-timeout=1s lease revoke 7 2>&1 | grep -c deadline && break; done; :"
-    with faults.frozen(node, "systemd-journald.service"):
-        until(lambda: "1" in execute(node, warn))
-        assert evidence(lab, "waits for")

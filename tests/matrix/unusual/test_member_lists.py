@@ -145,6 +145,14 @@ def test_zombies_on_all_members_are_named_and_their_removal_by_hand_is_survived(
     assert_repaired(cluster)
 
 
+def restore_ours_with_3_4(lab, programs):
+    old_etcdctl = (programs("3.4.23") / "etcdctl").read_bytes()
+    each(lab.nodes, lambda node: write(node, "/var/tmp/etcdctl", old_etcdctl, mode=0o755))
+    each(lab.nodes, lambda node: execute(node, "etcdctl.sh snapshot save /var/tmp/old.db"))
+    each(lab.nodes, lambda node: execute(node, RESTORE, "/var/tmp/etcdctl", "/var/lib/etcd"))
+    each(lab.nodes, lambda node: execute(node, "rm /var/tmp/etcdctl; systemctl start etcd"))
+
+
 @pytest.mark.preinstalled
 def test_a_zombie_in_our_own_cluster_is_named_and_repaired(lab3, programs):
     saved_cluster.restore(lab3)
@@ -155,11 +163,7 @@ def test_a_zombie_in_our_own_cluster_is_named_and_repaired(lab3, programs):
     # As long as raft knows it, it is a member like any other.
     assert "remove-node --name" in " ".join(drive.document(lab3, "status")["advice"])
     drive.put(n1, "later", "kept")
-    old_etcdctl = (programs("3.4.23") / "etcdctl").read_bytes()
-    each(lab3.nodes, lambda node: write(node, "/var/tmp/etcdctl", old_etcdctl, mode=0o755))
-    each(lab3.nodes, lambda node: execute(node, "etcdctl.sh snapshot save /var/tmp/old.db"))
-    each(lab3.nodes, lambda node: execute(node, RESTORE, "/var/tmp/etcdctl", "/var/lib/etcd"))
-    each(lab3.nodes, lambda node: execute(node, "rm /var/tmp/etcdctl; systemctl start etcd"))
+    restore_ours_with_3_4(lab3, programs)
 
     status = drive.document(lab3, "status")
     assert (status["state"], status["advice_codes"]) == ("degraded", ["wrong-member-list"])
@@ -176,3 +180,19 @@ def test_a_zombie_in_our_own_cluster_is_named_and_repaired(lab3, programs):
         assert len(ids_in(execute(node, "etcdctl.sh member list"))) == 3
         assert drive.get(node, "later") == "kept"
     drive.assert_converged(lab3)
+
+
+@pytest.mark.preinstalled
+def test_on_3_7_a_zombie_has_a_vote_and_can_be_removed(lab_factory, programs):
+    lab = lab_factory(version="3.7.5")
+    drive.deploy(lab)
+    n1 = lab.nodes[0]
+    members = ids_in(execute(n1, "etcdctl.sh member list"))
+    change_members(n1, *(word for word in ADD_ELSEWHERE if word != "--learner"), etcdctl='etcdctl.sh "$@"')
+    (zombie,) = ids_in(execute(n1, "etcdctl.sh member list")) - members
+    restore_ours_with_3_4(lab, programs)
+
+    assert drive.document(lab, "status")["tolerates"] == 0
+    drive.ends(lab, exit_codes.REFUSED, "may", "--node", "n2", codes="too-few-voters")
+    drive.must(lab, "remove-node", "--name", zombie, "--confirm", lab.name)
+    assert drive.document(lab, "status")["tolerates"] == 1

@@ -2,6 +2,7 @@
 
 import io
 import json
+import subprocess
 from dataclasses import replace
 
 import pytest
@@ -20,6 +21,7 @@ from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
 from tests.unit.observed.bolt import PAGE
 from tests.unit.observed.host_states import serving_host
+from tests.waiting import until
 
 NOW = 1000
 PEER = 0xABCDEF0123456789
@@ -94,3 +96,15 @@ def test_a_stored_alarm_is_named_only_while_no_quorum_knows_better():
     assert finding.fix.has_task("alarms.resolve")
     assert not list(stored_alarms(ClusterState({}), [replace(stopped, has_nospace=False)]))
     assert not list(stored_alarms(ClusterState({"n1": serving_host("n1")}), [stopped]))
+
+
+@runs("status/evidence")
+def test_a_process_whose_output_is_not_read_waits_for_that_pipe(tmp_path):
+    def waits(process):
+        read = Command(scripts.load("status/evidence"), ("", "", str(tmp_path), "", str(process.pid)), "read")
+        return gather.parse(HostEvidence(HostState("n1"), setup=None), LocalHost("n1").run(read).text).waits
+
+    with subprocess.Popen(["yes"], stdout=subprocess.PIPE) as writer:
+        until(lambda: waits(writer))
+        ((function, file),) = waits(writer)
+    assert ("pipe" in function, file.startswith("pipe:")) == (True, True)
