@@ -179,13 +179,12 @@ class Observer:
     def _ask_from_afar(self, state: ClusterState) -> dict[str, FromAfar]:
         """Ask the members of unreachable hosts through the host of a healthy member."""
         connections = self.contact.connections
-        nodes = (
-            node for node in self.cluster.nodes if isinstance(self.unreachable.get(node.name), Unreachable)
-        )
+        unreached = state.unreachable.keys() - state.foreign_hosts - state.busy_hosts
+        nodes = (node for node in self.cluster.nodes if node.name in unreached)
         members = {node.name: member for node in nodes if (member := member_of(self.cluster, state, node))}
         if not (members and connections):
             return {}
-        lost = {name: FromAfar.DOWN for name in members if isinstance(self.unreachable[name], HostLost)}
+        lost = {name: FromAfar.DOWN for name in members if isinstance(self.unreachable.get(name), HostLost)}
         serving = self.fleet.among(state.serving)
         pages, _ = serving.ask_all(
             lambda host: connections.metrics(host, *self.client_listener(host.name)), "read the links"
@@ -201,6 +200,9 @@ class Observer:
         asked, _ = self.fleet.ask(
             {name: members[name] for name in members.keys() - lost}, ask, "ask from afar"
         )
+        for name, seen in asked.items():  # a host that hangs after the login has more than a dead login
+            if seen is FromAfar.HEALTHY and not isinstance(self.unreachable.get(name), Unreachable):
+                asked[name] = FromAfar.RUNS
         return lost | asked
 
     def _examine_unhealthy(self, state: ClusterState) -> ClusterState:

@@ -9,7 +9,7 @@ from ..state import ClusterState
 
 _WORDS = {
     FromAfar.HEALTHY: "etcd is healthy on {}, and only the login fails",
-    FromAfar.RUNS: "etcd runs on {}, but its health is unknown, and the login fails",
+    FromAfar.RUNS: "etcd runs on {}, but its health is unknown",
     FromAfar.DOWN: "{} is unreachable, and etcd is down too",
     None: "the state of {} is unknown",
 }
@@ -27,10 +27,8 @@ def describe_unreachable(
     hint = state.hints.get(name)
     fix = hint.fix if hint else NO_FIX
     if state.runs_unreached(name):
-        effect = f"Until the login works, the safety check does not count {name}"
-        return Finding(
-            "unreachable", problem, fix or by_hand(f"repair the login on the console of {name}"), (effect,)
-        )
+        effect = f"Until that is mended, the safety check does not count {name}"
+        return Finding("unreachable", problem, fix or by_hand(f"look at {name} on its console"), (effect,))
     host_answers = fix and is_managed(cluster)  # there, only a host that answers gets a hint
     if may_be_given_up and not host_answers:
         condition = (
