@@ -133,6 +133,9 @@ class OfflineObserver(Observer):
     def member_setup(self, node, observed=None):
         """Return None, so that the test of the connections skips this member."""
 
+    def _ask_from_afar(self, state):
+        return {}
+
 
 class SimulatedObserver(OfflineObserver):
     """An observer that reads no certificates and examines nothing beyond the observed state."""

@@ -3,15 +3,19 @@
 from collections.abc import Iterator
 from contextlib import suppress
 from copy import copy
+from dataclasses import replace
 
 from ...errors import HostKeyRefused, LoginFailed, Problem, Unreachable, gather
 from ...observed.diagnosis.unreachable import condition_of
 from ...observed.diagnosis.vacancies import vacancies
+from ...observed.member.answers import MemberConnections
 from ...observed.member.matching import member_of
 from ...observed.state import ClusterState
 from ..rollout import lost_certificates
 from ..rollout.stability import SHORT_SETTLE, observe_stable
 from ..session.session import Session
+from ..session.task_policy import read_policy
+from .addresses import with_addresses
 
 
 def explain_unreachable(session: Session) -> Problem:
@@ -20,11 +24,19 @@ def explain_unreachable(session: Session) -> Problem:
     silent = [name for name, error in session.unreachable.items() if _no_answer(error)]
     if silent and session.fleet.hosts:
         with suppress(Problem):
-            state = session.observer.examine(observe_stable(session, within=SHORT_SETTLE))
-            fixes = "; ".join(_hints(session, state, silent))
+            fixes = "; ".join(_hints(session, _observe(session), silent))
             problem = copy(problem)
             problem.hint = "; ".join(filter(None, (problem.hint, fixes)))
     return problem
+
+
+def _observe(session: Session) -> ClusterState:
+    """The session is not prepared yet, so it may lack the addresses, and the connections to the members."""
+    if not all(node.address for node in session.cluster.nodes):
+        session = with_addresses(session, read_policy("connect"))
+    state = observe_stable(session, within=SHORT_SETTLE)
+    connections = session.contact.connections or MemberConnections(session.certs.tls_context)
+    return replace(session, contact=replace(session.contact, connections=connections)).observer.examine(state)
 
 
 def _no_answer(error: Problem) -> bool:

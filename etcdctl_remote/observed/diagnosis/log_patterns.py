@@ -236,6 +236,12 @@ KNOWN_CAUSES: tuple[Cause, ...] = (
         kind=Topic.CLUSTER,
     ),
     Cause(
+        r"cluster cannot be downgraded|server version is lower than determined cluster version",
+        "its program is of an older minor version than its data",
+        "put the newer program back on {node}",
+        kind=Topic.SETUP,
+    ),
+    Cause(
         r"cluster ID mismatch",
         "this member and the others were started as different clusters (with a different token or different peer URLs)",
         if_ours=steps(

@@ -27,11 +27,14 @@ def lab(request, lab3, tmp_path):
         yield lab3
 
 
+def gives_up(done):
+    return any(command.startswith(("replace-node", "remove-node")) for command in done.commands)
+
+
 def verdict(lab):
     """Return the state, the tolerated failures, and whether n3 is advised to be given up."""
     done = drive.ends(lab, 0, "status", codes="unreachable")
-    gives_up = any(command.startswith(("replace-node", "remove-node")) for command in done.commands)
-    return done.json()["state"], done.json()["tolerates"], gives_up
+    return done.json()["state"], done.json()["tolerates"], gives_up(done)
 
 
 def test_only_a_member_that_is_down_too_is_given_up(lab):
@@ -39,6 +42,7 @@ def test_only_a_member_that_is_down_too_is_given_up(lab):
     execute(node, "systemctl stop ssh.socket ssh 2>/dev/null; :")
     assert verdict(lab) == ("healthy", 1, False)
     drive.ends(lab, exit_codes.REFUSED, "may", "--node", "n1", codes="too-few-voters")
+    assert not gives_up(drive.run(lab, "plan"))
 
     faults.close(node, 2379)  # only its links show that it runs
     assert verdict(lab) == ("degraded", 0, False)

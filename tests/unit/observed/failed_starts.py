@@ -37,6 +37,16 @@ ETCD: list[tuple[str, Sequence[str], str, str]] = [
         "`compare`",
     ),
     (
+        "older program",
+        [
+            entry(
+                "cluster cannot be downgraded (current version: 3.4.23 is lower than determined cluster version: 3.5)."
+            )
+        ],
+        "older minor version",
+        "newer program back on n1",
+    ),
+    (
         "name",
         [zap("warn", PROBER, "dial tcp: lookup etcd1.lab.test on 127.0.0.11:53: server misbehaving")],
         "cannot resolve etcd1.lab.test",
