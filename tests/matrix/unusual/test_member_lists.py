@@ -193,6 +193,6 @@ def test_on_3_7_a_zombie_has_a_vote_and_can_be_removed(lab_factory, programs):
     restore_ours_with_3_4(lab, programs)
 
     assert drive.document(lab, "status")["tolerates"] == 0
-    drive.ends(lab, exit_codes.REFUSED, "may", "--node", "n2", codes="too-few-voters")
+    drive.ends(lab, exit_codes.REFUSED, "may", "--node", "n2", codes="never-started")
     drive.must(lab, "remove-node", "--name", zombie, "--confirm", lab.name)
     assert drive.document(lab, "status")["tolerates"] == 1

@@ -2,6 +2,8 @@
 
 from dataclasses import replace
 
+import pytest
+
 from etcdctl_remote.features.diagnose.outages import with_outages
 from etcdctl_remote.features.diagnose.rules import FoundCause
 from etcdctl_remote.observed.state import ClusterState, HostState
@@ -54,3 +56,12 @@ def test_alarm_is_a_finding():
     host = serving_host("n3")
     endpoint = replace(host.endpoint, errors=(f"memberID:{host.member_id} alarm:NOSPACE ",))
     assert findings(n3=replace(host, endpoint=endpoint)) == [("alarm", "n3")]
+
+
+@pytest.mark.parametrize(
+    ("code", "leads_back"), [("no-writes", False), ("memory-limit", False), ("slow-disk", True)]
+)
+def test_an_outage_does_not_lead_back_to_status_where_status_has_led_here(code, leads_back):
+    state = ClusterState({**healthy_hosts(), "n3": HANGING_HOST})
+    causes = with_outages(cluster_spec(), state, [FoundCause("", Finding(code, "").on("n3"))])
+    assert any(cause.finding.fix.has_task("status") for cause in causes) == leads_back
