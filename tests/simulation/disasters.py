@@ -129,8 +129,8 @@ class DisasterOperator(Operator):
                 assert "stop" in advice.partition(command)[0]
                 return f"stop {command}"  # two tasks: `stop`, then the recovery
         commands = _COMMAND.findall(advice)
-        # Skip commands whose last word names a lost host.
-        return next((each for each in commands if each.split()[-1] not in self.deployment.lost), "")
+        # Skip commands that name a lost host.
+        return next((each for each in commands if self.deployment.lost.keys().isdisjoint(each.split())), "")
 
     def run_advised(self, command):
         """Run a task. If it refuses because of a host that is gone, take that host out of the inventory."""
